@@ -130,14 +130,16 @@ func logFile(dir string, pod *corev1.Pod, container string) string {
 	return filepath.Join(dir, fmt.Sprintf("pod-%s-%s-%s.log", pod.Namespace, pod.Name, container))
 }
 
-// controllers reconcile all objects after each change.
+// controllers reconcile all objects after each change of one that they depend on.
 type controllers struct{ *apiserver.Server }
 
 func (c controllers) run(ctx context.Context) {
 	tick := time.NewTicker(time.Second) // a node that stops sending heartbeats changes no object
 	defer tick.Stop()
+	// Not Leases: 100 nodes renew them 40 times a second.
+	changed, stop := c.Follow("nodes", "pods", "deployments", "daemonsets", "services", "endpointslices")
+	defer stop()
 	for {
-		changed := c.Changed()
 		c.watchNodes(time.Now())
 		c.runWorkloads()
 		c.writeEndpoints()

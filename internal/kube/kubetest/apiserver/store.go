@@ -23,8 +23,8 @@ type store struct {
 	version   int64
 	objects   map[string]map[string]Object // by resource, then by namespace/name
 	history   []change
-	forgotten int           // how many changes were removed from history
-	changed   chan struct{} // closed and replaced at each change
+	forgotten int                                   // how many changes were removed from history
+	followers map[string]map[chan struct{}]struct{} // by resource, see Follow
 }
 
 // change is one write. before is nil for a new object, after for a deleted one.
@@ -35,7 +35,7 @@ type change struct {
 }
 
 func newStore() store {
-	return store{objects: map[string]map[string]Object{}, changed: make(chan struct{})}
+	return store{objects: map[string]map[string]Object{}, followers: map[string]map[chan struct{}]struct{}{}}
 }
 
 // all returns the objects of a resource, sorted by namespace and name.
@@ -65,12 +65,25 @@ func (s *store) put(ref Ref, after Object) {
 		s.history = slices.Clone(s.history[maxHistory:])
 		s.forgotten += maxHistory
 	}
-	s.notify()
+	s.notify(ref.Resource)
+	if len(s.history)%(maxHistory/2) == 0 { // watches of other resources must not fall behind the history
+		s.notifyAll()
+	}
 }
 
-func (s *store) notify() {
-	close(s.changed)
-	s.changed = make(chan struct{})
+func (s *store) notify(resource string) {
+	for changed := range s.followers[resource] {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (s *store) notifyAll() {
+	for resource := range s.followers {
+		s.notify(resource)
+	}
 }
 
 // Version returns the resource version of the last change.
@@ -80,11 +93,24 @@ func (s *Server) Version() string {
 	return strconv.FormatInt(s.version, 10)
 }
 
-// Changed returns a channel that is closed with the next change.
-func (s *Server) Changed() <-chan struct{} {
+// Follow returns a channel that receives a value after objects of these resources have changed, until stop is called.
+func (s *Server) Follow(resources ...string) (changed <-chan struct{}, stop func()) {
+	follower := make(chan struct{}, 1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.changed
+	for _, resource := range resources {
+		if s.followers[resource] == nil {
+			s.followers[resource] = map[chan struct{}]struct{}{}
+		}
+		s.followers[resource][follower] = struct{}{}
+	}
+	return follower, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, resource := range resources {
+			delete(s.followers[resource], follower)
+		}
+	}
 }
 
 // Get returns the current version of an object, or nil if it does not exist.
@@ -156,7 +182,7 @@ func (s *Server) Restore(change func()) {
 		}
 		s.restored[resource] = true
 	}
-	s.notify()
+	s.notifyAll()
 }
 
 // saved is the JSON that Save writes and Load reads.

@@ -122,13 +122,15 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, req request) {
 
 // sendChanges sends all changes after a version, until the client disconnects.
 func (s *Server) sendChanges(r *http.Request, req request, from int64, wanted func(Object) bool, send func(what string, obj Object), flush func()) {
+	changed, stop := s.Follow(req.Resource)
+	defer stop()
 	for next := 0; ; { // the number of changes sent so far, including those no longer in history
 		s.mu.Lock()
 		if next > 0 && next < s.forgotten {
 			s.mu.Unlock()
 			return // too slow: the client will resume from a version that is no longer available, and list again
 		}
-		pending, changed := s.history[min(max(next-s.forgotten, 0), len(s.history)):], s.changed
+		pending := s.history[min(max(next-s.forgotten, 0), len(s.history)):]
 		next = s.forgotten + len(s.history)
 		s.mu.Unlock()
 		for _, c := range pending {
