@@ -10,6 +10,7 @@ import (
 	"github.com/go-kit/log/level"
 
 	"heraldlb.io/herald/internal/cmdline"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/privilege"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/agent"
@@ -106,6 +107,14 @@ func (k *kernel) Connections(t steering.Table) (n int, err error) {
 		return err
 	})
 	return n, err
+}
+
+func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {
+	err = privilege.With(privilege.NetAdmin, func() error {
+		f, err = nft.Lingering(t)
+		return err
+	})
+	return f, err
 }
 
 func (k *kernel) PortUse(t steering.Table) (p steering.PortUse, err error) {

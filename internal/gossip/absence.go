@@ -246,7 +246,8 @@ func (s *absences) set(a *absence, p phase, m record) {
 	a.phase, a.member = p, m
 	if p != checking {
 		a.member = record{instance: m.instance, revision: m.revision, latest: m.revision, Member: Member{Node: m.Node, Addr: m.Addr, Version: m.Version, Away: true,
-			Health: Health{Interfaces: m.Health.Interfaces, Held: m.Health.Held, ServicePathDown: m.Health.ServicePathDown, Unheard: m.Health.Unheard}}}
+			Health: Health{Interfaces: m.Health.Interfaces, Held: m.Health.Held, ServicePathDown: m.Health.ServicePathDown, Unheard: m.Health.Unheard,
+				Lingering: m.Health.Lingering, ReadsTTL: m.Health.ReadsTTL}}}
 	}
 	s.changeDigest(before, a.hash())
 	s.metrics.absences.Set(float64(len(s.list(checking, away))))

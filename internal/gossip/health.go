@@ -64,8 +64,12 @@ const (
 	flagDetails         = 1 << 7 // the details of the interfaces follow
 )
 
-// flagServicePathSilent is in the second byte of flags, at the end.
-const flagServicePathSilent = 1 << 0
+// The second byte of flags.
+const (
+	flagServicePathSilent = 1 << 0
+	flagLingering         = 1 << 1 // the filter follows
+	flagReadsTTL          = 1 << 2
+)
 
 const (
 	flagARP    = 1 << 0
@@ -85,6 +89,7 @@ const (
 //   - after that, the number of reached nodes, and for each of them: length of its name, name
 //   - for its source ports: among which nodes they are divided (4 bytes), number of the kept ranges (2), the ranges (2 each)
 //   - more flags
+//   - unless it is empty, the filter of the addresses with lingering connections
 func (m meta) encode(limit int) []byte {
 	version := m.version[:min(len(m.version), maxVersion)]
 	tail := append([]byte{byte(len(version))}, version...)
@@ -141,7 +146,15 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 	if m.ServicePathSilent {
 		more |= flagServicePathSilent
 	}
-	if all = append(all, more); len(all) > limit {
+	if m.ReadsTTL {
+		more |= flagReadsTTL
+	}
+	if m.Lingering == (network.AddressFilter{}) {
+		all = append(all, more)
+	} else {
+		all = append(append(all, more|flagLingering), m.Lingering[:]...)
+	}
+	if len(all) > limit {
 		b[1] |= flagExcerpt
 		return b
 	}
@@ -263,7 +276,11 @@ func decode(b []byte) (meta, error) {
 			}
 		}
 		if len(r.b) > 0 { // version 6 ends here
-			m.ServicePathSilent = r.byte()&flagServicePathSilent != 0
+			more := r.byte()
+			m.ServicePathSilent, m.ReadsTTL = more&flagServicePathSilent != 0, more&flagReadsTTL != 0
+			if more&flagLingering != 0 {
+				copy(m.Lingering[:], r.bytes(len(m.Lingering)))
+			}
 		}
 	}
 	if r.short || len(m.version) > maxVersion {

@@ -19,6 +19,8 @@ func TestHealthEncoding(t *testing.T) {
 		{ServicePathSilent: true},
 		{Unheard: true},
 		{Steers: true},
+		{ReadsTTL: true},
+		{ServicePathSilent: true, Lingering: network.AddressFilter{1, 31: 0x80}},
 		{Reached: []string{"n1", "n2"}},
 		{Reached: []string{"n1"}, Ports: network.SourcePorts{Among: 0x12345678, Kept: network.PortRanges{1 << 63, 15: 1}}},
 		{Interfaces: []Interface{
@@ -140,6 +142,7 @@ func TestHealthEqual(t *testing.T) {
 		"service path":  func(h *Health, _ *Interface) { h.ServicePathDown = true },
 		"service proxy": func(h *Health, _ *Interface) { h.ServicePathSilent = true },
 		"routers":       func(h *Health, _ *Interface) { h.Unheard = true },
+		"lingering":     func(h *Health, _ *Interface) { h.Lingering.Add(netip.MustParseAddr("192.0.2.1")) },
 		"name":          func(_ *Health, i *Interface) { i.Name = "eth1" },
 		"MAC":           func(_ *Health, i *Interface) { i.MAC = network.MAC{2, 0, 0, 0, 0, 2} },
 		"ports":         func(_ *Health, i *Interface) { i.PortMACs = []network.MAC{{2, 0, 0, 0, 0, 2}} },

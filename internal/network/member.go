@@ -52,6 +52,9 @@ type Health struct {
 	// itself.
 	Steers bool
 
+	// ReadsTTL: the member's rules read from the TTL of a packet how far the search for its connection is. Earlier versions read the TCP header.
+	ReadsTTL bool
+
 	// Interfaces are those on which the member can announce now. If they do not fit into a message, the last ones are
 	// omitted.
 	Interfaces []Interface
@@ -66,11 +69,14 @@ type Health struct {
 
 	// Ports are the source ports of the member's pods.
 	Ports SourcePorts
+
+	// Lingering are addresses to which the member still has established connections, while only other nodes serve new ones.
+	Lingering AddressFilter
 }
 
 // Equal reports whether two members are equal for all decisions.
 func (h Health) Equal(o Health) bool {
 	return h.Draining == o.Draining && h.Restarting == o.Restarting && h.ServicePathDown == o.ServicePathDown && h.ServicePathSilent == o.ServicePathSilent && h.Unheard == o.Unheard && h.Steers == o.Steers &&
 		slices.EqualFunc(h.Interfaces, o.Interfaces, Interface.Equal) && slices.Equal(h.Held, o.Held) && slices.Equal(h.Reached, o.Reached) &&
-		h.Ports == o.Ports
+		h.Ports == o.Ports && h.Lingering == o.Lingering && h.ReadsTTL == o.ReadsTTL
 }

@@ -50,9 +50,15 @@ func (l *Loop) publishHealth() {
 		Interfaces: l.links.interfaces, Held: l.layer2.heldByOthers()})
 }
 
+// completed returns a health with what the parts of the loop contribute.
+func (l *Loop) completed(h gossip.Health) gossip.Health {
+	h.Unheard, h.Reached = l.bgp.unheard(), l.reach.served
+	l.steering.describe(&h)
+	return h
+}
+
 func (l *Loop) setHealth(h gossip.Health) {
-	h.Unheard = l.bgp.unheard()
-	h.Steers, h.Reached, h.Ports = l.steering.ready() == nil, l.reach.served, l.steering.ports()
+	h = l.completed(h)
 	if !l.health.Equal(h) {
 		l.unread.ring = true
 	}

@@ -170,7 +170,7 @@ func (l *Loop) step() (wake time.Time) {
 	case !l.started:
 	case !l.unproven.IsZero() && l.proven(time.Now()):
 		l.publishHealth()
-	case l.bgp.unheard() != l.health.Unheard, !slices.Equal(l.reach.served, l.health.Reached), l.steering.ports() != l.health.Ports:
+	case !l.health.Equal(l.completed(l.health)):
 		l.setHealth(l.health)
 	}
 	return sooner(wake, l.unproven)

@@ -72,6 +72,7 @@ func New(c Config) *Loop {
 		ring: c.Ring, events: c.Events, logger: c.Logger,
 		services: newServiceMetrics(c.Registerer, c.PerService, time.Now()),
 	}
+	s.serving.Owns = func(addr netip.Addr) bool { return s.owner.Decision(addr).Owner == c.Node }
 	l := &Loop{
 		shared:   s,
 		gossip:   c.Gossip,

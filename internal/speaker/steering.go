@@ -27,6 +27,8 @@ type Steering interface {
 	// Count starts or stops counting the connections that this node serves. Connections returns their number, and whether it is known.
 	Count(connections bool)
 	Connections() (n int, ok bool)
+	// Lingering returns the addresses to which this node has connections although it serves no new ones.
+	Lingering() network.AddressFilter
 	// PortsFull returns the destination to which pods of this node can soon open no more connections, or an empty text.
 	PortsFull() string
 	// PortsElsewhere returns from which source ports of other nodes the pods of this one have connections; nil if that is not known since the last
@@ -126,12 +128,12 @@ func (s *steeringPart) update(c *changes) time.Time {
 	return s.wake
 }
 
-// ports returns what other nodes have to know about the source ports of this one's pods.
-func (s *steeringPart) ports() network.SourcePorts {
-	if s.driver == nil {
-		return network.SourcePorts{}
+// describe adds to this node's health what other nodes have to know for steering.
+func (s *steeringPart) describe(h *network.Health) {
+	if s.driver != nil {
+		h.Steers, h.Ports, h.Lingering = s.driver.Ready() == nil, s.serving.SourcePorts(), s.driver.Lingering()
+		h.ReadsTTL = true // also while its container restarts
 	}
-	return s.serving.SourcePorts()
 }
 
 // connectionsLeft returns how many connections this node still serves, or nil if it does not steer. known is false until they have been counted.

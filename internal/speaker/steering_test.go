@@ -20,6 +20,7 @@ import (
 // fakeSteering records the table once it is ready.
 type fakeSteering struct {
 	notReady  error
+	lingering network.AddressFilter
 	portsFull string
 	blocked   string
 	returned  *steering.Returned
@@ -30,6 +31,7 @@ func (s *fakeSteering) Ready() error                        { return s.notReady 
 func (s *fakeSteering) Count(bool)                          {}
 func (s *fakeSteering) Flushed() bool                       { return false }
 func (s *fakeSteering) Connections() (int, bool)            { return 0, true }
+func (s *fakeSteering) Lingering() network.AddressFilter    { return s.lingering }
 func (s *fakeSteering) PortsFull() string                   { return s.portsFull }
 func (s *fakeSteering) PortsElsewhere() *network.PortRanges { return &network.PortRanges{} }
 func (s *fakeSteering) Blocked() string                     { return s.blocked }
@@ -55,6 +57,17 @@ func TestRoutesWaitUntilTheNodeSteers(t *testing.T) {
 		if l.step(); len(routers.peers) == 0 {
 			t.Errorf("the node steers: %t, and no router receives routes", comes)
 		}
+	}
+}
+
+func TestLingeringConnectionsAreReportedInTheRing(t *testing.T) {
+	l, s := speakingLoop(t, &fakeBGP{}, false), &fakeSteering{}
+	l.SteerBy(s)
+	l.started = true
+	l.step()
+	s.lingering.Add(netip.MustParseAddr("192.0.2.100"))
+	if l.step(); l.health.Lingering != s.lingering {
+		t.Errorf("the node reports %x, want %x", l.health.Lingering, s.lingering)
 	}
 }
 

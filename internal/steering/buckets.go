@@ -25,8 +25,8 @@ func BucketsOf(nodes []Node) int {
 	return Buckets
 }
 
-// LastHop marks a packet that its receiver must not pass on. A packet of an unknown connection contains a mark in the three unused reserved bits
-// of the TCP header (RFC 9293, section 3.1; AccECN uses the fourth). Switches do not change this header.
+// LastHop marks a packet that its receiver must not pass on. For earlier versions, a mark has to fit into the three unused reserved bits of the TCP
+// header (RFC 9293, section 3.1; AccECN uses the fourth).
 const LastHop = 7
 
 // maxWeight limits the effect of a weight, and the time that it takes.

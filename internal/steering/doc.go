@@ -9,14 +9,14 @@
 //	client <───────────────────────────────── answer
 //
 // After a change of the nodes, a bucket's new serving node receives packets of connections that it does not know. It
-// passes them to the next node in the bucket's order, and so on, until a node knows the connection. If no node knows it,
-// the last one handles the packet itself, and the client receives a reset. Thus, a connection lasts as long as the node
-// that serves it, even if the address moves or the table changes.
+// passes them on until a node knows the connection. Thus, a connection lasts as long as the node that serves it, even if
+// the address moves or the table changes. The search has three stages:
 //
-//	client ── ACK ──> entry node ──> new serving node ──> ... ──> node that knows the connection
+//	client ── ACK ──> serving node ──> former owner ──> [Likely] nodes, by name ──> all nodes, in the bucket's [Order]
 //
-// A node passes packets only to nodes after itself in the order, which prevents loops even if nodes disagree about the
-// members (see [Next]).
+// The first two only save hops. If no node knows the connection, the last one handles the packet itself, and the client
+// receives a reset. Within a stage, a node passes packets only to nodes after itself, which prevents loops even if nodes
+// disagree about the members (see [Next]).
 //
 // The package only computes. Package nft changes the kernel.
 package steering

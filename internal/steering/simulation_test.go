@@ -28,6 +28,7 @@ type simNode struct {
 	learned []time.Duration
 	before  []health
 	joined  []time.Duration // since when each node regards it as alive
+	likely  []string        // the nodes that it takes for likely ones, rightly or not
 }
 
 type health struct{ alive, draining bool }
@@ -103,7 +104,7 @@ func (s *simulation) arrives(entry, bucket int, knows func(node int) bool) (take
 		s.order[bucket] = Order(s.names, bucket)
 	}
 	order := s.order[bucket]
-	for mark := 0; ; {
+	for mark, amongLikely := 0, false; ; {
 		if !s.nodes[at].alive {
 			return -1, path
 		}
@@ -119,6 +120,10 @@ func (s *simulation) arrives(entry, bucket int, knows func(node int) bool) (take
 			}
 			return TurnOf(s.now - s.nodes[i].joined[at])
 		}
+		if next, ok := s.nextLikely(at, amongLikely, turn); ok && mark == 0 {
+			at, amongLikely, path = next, true, append(path, next)
+			continue
+		}
 		position, next, ok := Next(order, at, mark > 0, turn)
 		if s.nodes[at].earlier {
 			position, next, ok = earlierNext(order, mark, turn)
@@ -128,6 +133,16 @@ func (s *simulation) arrives(entry, bucket int, knows func(node int) bool) (take
 		}
 		at, mark, path = next, position, append(path, next)
 	}
+}
+
+// nextLikely returns the likely node to which a node passes a packet. passed says whether it has received the packet as a likely node.
+func (s *simulation) nextLikely(at int, passed bool, turn func(node int) Turn) (node int, ok bool) {
+	asked := slices.DeleteFunc(slices.Clone(s.nodes[at].likely), func(name string) bool { return turn(slices.Index(s.names, name))&InTurn == 0 })
+	l := LikelyOf(s.names[at], slices.Values(asked))
+	if passed {
+		l.First = l.Next
+	}
+	return slices.Index(s.names, l.First), l.First != ""
 }
 
 // earlierNext is Next of the version that identifies a position by the mark alone.
@@ -197,7 +212,7 @@ func (s *simulation) fault() {
 }
 
 // Nodes die, start, drain and return at random, and the others learn of it one after the other. Each packet of a
-// connection reaches the node that serves it if that node is alive, and no packet loops.
+// connection reaches the node that serves it if that node is alive, and no packet loops. Nodes disagree about the likely ones.
 func TestSimulation(t *testing.T) {
 	for seed := range uint64(*histories) {
 		s := &simulation{Rand: rand.New(rand.NewPCG(seed, 1))}
@@ -214,6 +229,11 @@ func TestSimulation(t *testing.T) {
 			n.since = -time.Hour
 			n.learned, n.joined = make([]time.Duration, len(s.nodes)), slices.Repeat([]time.Duration{-time.Hour}, len(s.nodes))
 			n.before = make([]health, len(s.nodes))
+			for range s.IntN(4) {
+				if !n.earlier {
+					n.likely = append(n.likely, s.names[s.IntN(size)])
+				}
+			}
 		}
 		for s.now = 0; s.now < time.Minute && !t.Failed(); s.now += simStep {
 			if s.IntN(20) == 0 {
@@ -235,7 +255,7 @@ func TestSimulation(t *testing.T) {
 				if taker >= 0 && taker != c.node {
 					t.Errorf("history %d: at %v, a packet of a connection of %s took the path %v, and the last node handled it", seed, s.now, s.names[c.node], path)
 				}
-				if len(path) > len(s.nodes)+3 {
+				if len(path) > 2*len(s.nodes)+3 {
 					t.Errorf("history %d: at %v, a packet took the path %v", seed, s.now, path)
 				}
 				if t.Failed() {

@@ -11,7 +11,7 @@ import (
 	"heraldlb.io/herald/internal/network"
 )
 
-// Table is what a node needs for steering. Only Self and Links differ between nodes.
+// Table is what a node needs for steering. Nodes, Sets and Addresses are the same on all nodes.
 type Table struct {
 	Self string
 	// Nodes are all nodes of the cluster, sorted, for [Order].
@@ -25,6 +25,10 @@ type Table struct {
 	// Before are the nodes from which this one has taken over addresses that the entry node serves. They are asked first for connections to
 	// these addresses.
 	Before map[netip.Addr]string
+	// Likely are the nodes that are asked next, for the addresses that have few of them.
+	Likely map[netip.Addr]Likely
+	// Served are the addresses to which this node serves new connections.
+	Served map[netip.Addr]bool
 	Egress Egress
 	Return Return
 }
@@ -60,7 +64,12 @@ type Peer struct {
 	// HasIPv4 and HasIPv6 report whether the node has an address of the family on the link.
 	HasIPv4, HasIPv6 bool
 	Turn             Turn
+	// Marks: the node runs an earlier version. It reads how far the search for a connection is from a mark in the TCP header, and not from the TTL.
+	Marks bool `json:",omitempty"`
 }
+
+// Has reports whether the node has an address of the same family on the link.
+func (p Peer) Has(addr netip.Addr) bool { return addr.Is4() && p.HasIPv4 || addr.Is6() && p.HasIPv6 }
 
 // Asked lists for users the nodes to which this node passes packets of unknown connections.
 func (t Table) Asked() string {

@@ -20,6 +20,9 @@ import (
 //	new ── steers for Settling ──> serves new connections ── does not steer for restartTime ──> serves none
 //	asked in turn ── was lost, or did not steer for Lasting ──> asked last ── steers for 2*Settling ──> asked in turn
 type Planner struct {
+	// Owns reports whether this node owns an address at layer 2. By default, it owns none.
+	Owns func(netip.Addr) bool
+
 	cluster *cluster.State
 
 	started         time.Time             // when Update was called first
@@ -33,7 +36,8 @@ type Planner struct {
 
 // New returns a Planner that reads a State.
 func New(cluster *cluster.State) *Planner {
-	return &Planner{cluster: cluster, kernels: map[string]kernel{}, unattendedSince: map[string]time.Time{}, returned: map[string]struct{}{}, before: map[netip.Addr]string{}}
+	return &Planner{Owns: func(netip.Addr) bool { return false }, cluster: cluster,
+		kernels: map[string]kernel{}, unattendedSince: map[string]time.Time{}, returned: map[string]struct{}{}, before: map[netip.Addr]string{}}
 }
 
 // TakenOver notes from which node this one has taken over an address. That node knows the address's connections.
@@ -94,6 +98,7 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 			t.Before[addr] = from
 		}
 	}
+	s.addLikely(&t)
 	return t, wake
 }
 
@@ -206,25 +211,26 @@ func (s *Planner) turnOf(node string, steers time.Duration, now time.Time) steer
 
 // links returns the interfaces of this node on which it reaches other nodes. steers has how long each member steers.
 func (s *Planner) links(steers map[string]time.Duration, now time.Time) (out []steering.Link) {
-	others := map[string][]network.Interface{}
+	others := map[string]network.Health{}
 	for _, m := range s.unattended {
-		others[m.Node] = m.Health.Interfaces
+		others[m.Node] = m.Health
 	}
 	for name, g := range s.cluster.Gone {
 		if may, _ := s.cluster.MayServe(g); may {
-			others[name] = g.Health.Interfaces
+			others[name] = g.Health
 		}
 	}
 	for name, m := range s.cluster.Members {
 		if len(m.Health.Interfaces) > 0 && name != s.cluster.Self {
-			others[name] = m.Health.Interfaces
+			others[name] = m.Health
 		}
 	}
 	for _, own := range s.cluster.Links {
 		l := steering.Link{Interface: own.Name, MAC: own.MAC}
 		for _, name := range slices.Sorted(maps.Keys(others)) {
-			if i := own.SameLink(others[name]); i != nil {
-				l.Peers = append(l.Peers, steering.Peer{Node: name, MAC: i.MAC, HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid(), Turn: s.turnOf(name, steers[name], now)})
+			if i := own.SameLink(others[name].Interfaces); i != nil {
+				l.Peers = append(l.Peers, steering.Peer{Node: name, MAC: i.MAC, HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid(),
+					Turn: s.turnOf(name, steers[name], now), Marks: !others[name].ReadsTTL})
 			}
 		}
 		if len(l.Peers) > 0 && own.MAC != (network.MAC{}) {

@@ -6,6 +6,7 @@ package agent
 import (
 	"time"
 
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -26,6 +27,8 @@ type response struct {
 	Packets     steering.Packets `json:"packets"`
 	Connections int              `json:"connections,omitempty"`
 	PortUse     steering.PortUse `json:"portUse"`
+	// Lingering is the last result of Kernel.Lingering.
+	Lingering network.AddressFilter `json:"lingering,omitzero"`
 	// Flushed reports whether the rules of kube-proxy are gone.
 	Flushed bool `json:"flushed,omitempty"`
 	// Off reports that the kernel is not to steer.
@@ -46,6 +49,8 @@ type Kernel interface {
 	PortUse(steering.Table) (steering.PortUse, error)
 	// Connections returns the number of connections to the addresses that this node serves.
 	Connections(steering.Table) (int, error)
+	// Lingering returns the addresses to which this node has connections although it serves no new ones. Like PortUse, it may take long.
+	Lingering(steering.Table) (network.AddressFilter, error)
 	// Flushed reports whether the kernel has lost the rules that forward Services' traffic to pods.
 	Flushed() bool
 	// Unanswered removes the connections from the kernel's table that already had no answer at the last call.

@@ -29,6 +29,8 @@ type kernel struct {
 	flushed bool
 	off     bool
 	removed bool
+	ended   bool          // all connections
+	listed  int           // how often Lingering was called
 	reading chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
 }
 
@@ -57,6 +59,19 @@ func (k *kernel) Packets() (steering.Packets, error) {
 }
 
 func (k *kernel) Connections(steering.Table) (int, error) { return 5, nil }
+
+// Lingering has connections to all addresses until they end.
+func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.listed++
+	for addr := range t.Addresses {
+		if t.Lingers(addr) && !k.ended {
+			f.Add(addr)
+		}
+	}
+	return f, nil
+}
 
 func (k *kernel) Unanswered(steering.Table) error { return nil }
 
@@ -276,6 +291,38 @@ func TestUseOfPortsIsReadWithAHundredthOfACore(t *testing.T) {
 			t.Errorf("after %v, the next time is %v later, want %v", took, got, want)
 		}
 	}
+}
+
+func TestLingeringConnectionsAreReportedUntilTheyEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, addr := &kernel{}, netip.MustParseAddr("192.0.2.1")
+		s := &server{kernel: k, stopped: make(chan struct{}, 1)}
+		go s.updateLingering(t.Context())
+		table := func(serves bool) *steering.Table {
+			return &steering.Table{Addresses: map[netip.Addr]string{addr: steering.EntryNode}, Served: map[netip.Addr]bool{addr: serves}}
+		}
+		for _, step := range []struct {
+			story   string
+			table   *steering.Table
+			ended   bool
+			after   time.Duration
+			lingers bool
+			listed  int
+		}{
+			{"the container starts on the owner", table(true), false, time.Hour, false, 1},
+			{"the address moves", table(false), false, 2 * time.Second, true, 2},
+			{"the connections go on", nil, false, time.Minute + 2*time.Second, true, 4},
+			{"they end", nil, true, time.Hour, false, 5},
+		} {
+			k.ended = step.ended
+			s.handle(request{Table: step.table})
+			time.Sleep(step.after)
+			synctest.Wait()
+			if got := s.handle(request{}).Lingering; got.MayHave(addr) != step.lingers || k.listed != step.listed {
+				t.Errorf("%s: connections linger: %t, after %d readings; want %t after %d", step.story, got.MayHave(addr), k.listed, step.lingers, step.listed)
+			}
+		}
+	})
 }
 
 // largeKernel has rules for 100 nodes.

@@ -47,13 +47,14 @@ type Client struct {
 	status status
 }
 
-// status is what Ready, Connections, PortsFull, PortsElsewhere, Blocked, Flushed and Returned return.
+// status is what the Client knows of the kernel.
 type status struct {
 	elsewhere   *network.PortRanges
 	portsFull   string // see PortsFull
 	blocked     string // see Blocked
 	notReady    error
 	connections int // -1 if they are not counted
+	lingering   network.AddressFilter
 	flushed     bool
 	returned    *steering.Returned
 }
@@ -111,6 +112,9 @@ func (c *Client) Connections() (n int, ok bool) {
 	return max(n, 0), n >= 0
 }
 
+// Lingering returns the addresses to which this node has connections although it serves no new ones. It follows a change within seconds.
+func (c *Client) Lingering() network.AddressFilter { return c.current().lingering }
+
 // PortsFull returns the destination to which pods of this node can soon open no more connections, because these use almost all source ports of
 // the node, or an empty text.
 func (c *Client) PortsFull() string { return c.current().portsFull }
@@ -134,7 +138,7 @@ func portsFull(u steering.PortUse) string {
 // Returned returns by which way answers leave, or nil if the server does not answer.
 func (c *Client) Returned() *steering.Returned { return c.current().returned }
 
-// Changed receives a value when Ready, Flushed, PortsFull, PortsElsewhere, Blocked, Connections or Returned returns something else.
+// Changed receives a value when one of the methods above returns something else.
 func (c *Client) Changed() <-chan struct{} { return c.changed }
 
 func (c *Client) current() status {
@@ -222,6 +226,7 @@ func (c *Client) sendRequests(ctx context.Context) error {
 			}
 			c.update(func(s *status) {
 				s.notReady, s.connections, s.flushed, s.returned = nil, answer.Connections, answer.Flushed, &answer.Returned
+				s.lingering = answer.Lingering
 				switch {
 				case answer.Off:
 					s.notReady = errOff

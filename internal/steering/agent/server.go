@@ -15,6 +15,7 @@ import (
 	"github.com/go-kit/log/level"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -22,10 +23,6 @@ const (
 	// Readings of the kernel can take long. The pause after one is a multiple of what it took: the rules' counters use at most 0.2 % of a core, and the
 	// number of connections 1 %.
 	packetsPause, connectionsPause = 500, 100
-	// unansweredAfter is how long a pod may take to answer the first packet of a connection. During forgetTime after a
-	// node is gone, connections without an answer are removed from the kernel's table.
-	unansweredAfter = 300 * time.Millisecond
-	forgetTime      = 10 * time.Second
 )
 
 // leaveTime is how long a server that is stopped waits for its speakers. Its pod has 10 seconds. Tests shorten it.
@@ -47,11 +44,12 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 		return fmt.Errorf("steering socket: %w", err)
 	}
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
-	s := &server{kernel: kernel, logger: logger, lost: make(chan struct{}, 1), egress: make(chan struct{}, 1)}
+	s := &server{kernel: kernel, logger: logger, lost: make(chan struct{}, 1), egress: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	go s.forget(serving)
 	go s.updatePortUse(serving)
+	go s.updateLingering(serving)
 	var speakers sync.WaitGroup
 	for {
 		conn, err := listener.Accept()
@@ -69,17 +67,19 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 }
 
 type server struct {
-	logger log.Logger
-	lost   chan struct{} // receives a value when a node is gone
-	egress chan struct{} // receives a value when there is a Table with addresses for connections of pods
+	logger  log.Logger
+	lost    chan struct{} // receives a value when a node is gone
+	egress  chan struct{} // receives a value when there is a Table with addresses for connections of pods
+	stopped chan struct{} // receives a value when there may be new lingering connections
 
-	mu      sync.Mutex
-	kernel  Kernel
-	table   steering.Table
-	tables  int // their number
-	portUse steering.PortUse
-	failure string // of the last request
-	last    bool   // no other server follows this one, as the last request said
+	mu        sync.Mutex
+	kernel    Kernel
+	table     steering.Table
+	tables    int // their number
+	portUse   steering.PortUse
+	lingering network.AddressFilter
+	failure   string // of the last request
+	last      bool   // no other server follows this one, as the last request said
 
 	packets     steering.Packets // as last read, like connections
 	connections int
@@ -150,6 +150,9 @@ func (s *server) apply(r request) (answer response, err error) {
 		if r.Table.Lacks(s.table) {
 			idle.Notify(s.lost)
 		}
+		if s.tables == 0 || r.Table.Stops(s.table) {
+			idle.Notify(s.stopped)
+		}
 		s.table, s.portUse.Elsewhere = *r.Table, nil
 		s.tables++
 		if len(s.table.Egress.Addresses) > 0 {
@@ -165,7 +168,7 @@ func (s *server) apply(r request) (answer response, err error) {
 	if renew {
 		answer.Packets = s.packets
 	}
-	answer.PortUse = s.portUse
+	answer.PortUse, answer.Lingering = s.portUse, s.lingering
 	if !r.Count {
 		s.count = reading{}
 	} else if err == nil {
@@ -205,72 +208,3 @@ func (r *reading) read(pause time.Duration, from func() error) error {
 	r.again = time.Now().Add(time.Since(began) * pause)
 	return err
 }
-
-// forget removes unanswered connections from the kernel's table for some time after a node is gone.
-func (s *server) forget(ctx context.Context) {
-	tick := time.NewTicker(unansweredAfter)
-	tick.Stop() // until a node is gone
-	defer tick.Stop()
-	for until := (time.Time{}); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.lost:
-			until = time.Now().Add(forgetTime)
-			tick.Reset(unansweredAfter)
-		case <-tick.C:
-			if time.Now().After(until) {
-				tick.Stop()
-				continue
-			}
-			began := time.Now()
-			s.mu.Lock()
-			err := s.kernel.Unanswered(s.table)
-			s.mu.Unlock()
-			tick.Reset(max(unansweredAfter, 3*time.Since(began))) // with many connections, changes would wait
-			if err != nil {
-				level.Warn(s.logger).Log("msg", "cannot forget connections to pods of a dead node: some clients wait until they give up", "err", err)
-			}
-		}
-	}
-}
-
-// updatePortUse updates the use of source ports while pods use external addresses.
-func (s *server) updatePortUse(ctx context.Context) {
-	var pause <-chan time.Time // nil while no pod does
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.egress:
-			if pause != nil {
-				continue
-			}
-		case <-pause:
-		}
-		s.mu.Lock()
-		table, tables := s.table, s.tables
-		s.mu.Unlock()
-		if pause = nil; len(table.Egress.Addresses) == 0 {
-			continue
-		}
-		began := time.Now()
-		use, err := s.kernel.PortUse(table)
-		took := time.Since(began)
-		pause = time.After(pauseAfter(renewInterval, took))
-		if err != nil {
-			level.Warn(s.logger).Log("msg", "cannot read how many source ports the connections of pods use", "err", err)
-			continue
-		}
-		s.mu.Lock()
-		if s.portUse = use; s.tables != tables {
-			s.portUse.Elsewhere = nil
-			pause = time.After(pauseAfter(time.Second, took)) // pods wait for it
-		}
-		s.mu.Unlock()
-	}
-}
-
-// pauseAfter returns the time until the next call of Kernel.PortUse. With many connections, a call takes long. All of them use at most a hundredth
-// of a core.
-func pauseAfter(least, took time.Duration) time.Duration { return max(least, 100*took) }

@@ -13,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -64,6 +65,19 @@ func forget(entries [][]byte) error {
 func Connections(t steering.Table) (n int, err error) {
 	err = connections(t, tcpEstablished, func(flow, []byte) { n++ })
 	return n, err
+}
+
+// Lingering returns the addresses to which this node has established TCP connections although it serves no new ones.
+func Lingering(t steering.Table) (out network.AddressFilter, err error) {
+	if len(t.Served) == len(t.Addresses) {
+		return out, nil
+	}
+	err = connections(t, tcpEstablished, func(f flow, _ []byte) {
+		if t.Lingers(f.to.Addr()) {
+			out.Add(f.to.Addr())
+		}
+	})
+	return out, err
 }
 
 // connections calls each for the TCP connections to the addresses in a state.

@@ -54,6 +54,8 @@ type cluster struct {
 	egress  map[string]steering.Egress
 	others  []string // nodes that are dead
 	before  string   // the owner before the current one, if that knows it
+	likely  []string
+	earlier []string // nodes that read marks
 
 	set     steering.Set // of the nodes that serve together
 	setName string
@@ -203,6 +205,8 @@ func (c *cluster) table(n string) steering.Table {
 	if c.before != "" {
 		t.Before = map[netip.Addr]string{vips[0]: c.before, vips[1]: c.before}
 	}
+	l := steering.LikelyOf(n, slices.Values(c.likely))
+	t.Likely = map[netip.Addr]steering.Likely{vips[0]: l, vips[1]: l}
 	if c.setName != steering.EntryNode {
 		t.Sets[c.setName] = c.set
 	}
@@ -221,7 +225,7 @@ func (c *cluster) table(n string) steering.Table {
 			turn = other
 		}
 		if p != n {
-			peer := steering.Peer{Node: p, MAC: c.mac(p), HasIPv4: true, HasIPv6: true, Turn: turn}
+			peer := steering.Peer{Node: p, MAC: c.mac(p), HasIPv4: true, HasIPv6: true, Turn: turn, Marks: slices.Contains(c.earlier, p)}
 			lan.Peers, management.Peers = append(lan.Peers, peer), append(management.Peers, peer)
 		}
 	}
@@ -304,15 +308,48 @@ func spread(conns []*conn) map[string]int {
 // Planned changes break no connection: the address moves, and nodes cease to serve and return.
 func TestConnectionsSurvive(t *testing.T) {
 	for name, copies := range map[string]copier{"": dup, " on Talos": tee} {
-		t.Run("what is planned"+name, func(t *testing.T) { connectionsSurvive(t, copies) })
+		t.Run("what is planned"+name, func(t *testing.T) {
+			c := newCluster(t)
+			for _, d := range c.drivers {
+				d.kernel.copies = copies
+			}
+			c.connectionsSurvive()
+		})
 	}
+	t.Run("beside an earlier version", func(t *testing.T) {
+		c := newCluster(t)
+		if !c.writesMarks() {
+			t.Skip("needs a kernel that lets nftables write the reserved bits of the TCP header, before Linux 7.3")
+		}
+		c.earlier = []string{"n2"}
+		c.connectionsSurvive()
+	})
 }
 
-func connectionsSurvive(t *testing.T, copies copier) {
-	c := newCluster(t)
-	for _, d := range c.drivers {
-		d.kernel.copies = copies
+// writesMarks reports whether the kernel runs a rule beyond the expression that writes a mark.
+func (c *cluster) writesMarks() bool {
+	c.nft(lab.Client, "table ip marks { chain output { type filter hook output priority 0; tcp dport 8080 @th,96,8 set @th,96,8 | 2 reject with tcp reset; }; }")
+	conn, err := c.hosts.Dialer(lab.Client)(c.Context(), "tcp", netip.AddrPortFrom(c.hosts.Host("n1").IPv4, 8080).String())
+	if err == nil {
+		conn.Close()
 	}
+	return errors.Is(err, unix.ECONNREFUSED)
+}
+
+// During an upgrade, the address moves from a node that has no steering container yet.
+func TestConnectionsOfANodeWithoutRulesSurvive(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n2")
+	conns := c.connect(20)
+	c.turns["n2"], c.earlier = steering.Last, []string{"n2"}
+	c.steers()
+	c.in("n2", c.drivers["n2"].Remove)
+	c.owned("n1")
+	c.alive("the address has moved", conns)
+}
+
+func (c *cluster) connectionsSurvive() {
+	t := c.TB
 	for i := range 97 { // most nodes of the cluster are not on the link
 		c.others = append(c.others, fmt.Sprint("other", i))
 	}
@@ -368,14 +405,74 @@ func TestFormerOwnerIsAskedFirst(t *testing.T) {
 	c.before = "n2"
 	c.steers()
 	c.alive("the address has moved", conns)
-	c.in("n3", func() error {
-		p, err := c.drivers["n3"].Packets()
-		if p.PassedOn["n1"] > 0 || p.PassedOn["n2"] == 0 {
-			t.Errorf("n3 has passed on packets of n2's connections to %v, want n2 only", p.PassedOn)
-		}
-		return err
-	})
+	if passed := c.passedOn(); passed["n3>n1"] > 0 || passed["n3>n2"] == 0 {
+		t.Errorf("packets of n2's connections took the hops %v, want n3>n2 only", passed)
+	}
 	c.alive("the address has moved twice", old)
+}
+
+// passedOn returns how many packets of unknown connections each node has passed to another one, by "from>to".
+func (c *cluster) passedOn() map[string]uint64 {
+	c.Helper()
+	out := map[string]uint64{}
+	for _, n := range c.nodes {
+		c.in(n, func() error {
+			p, err := c.drivers[n].Packets()
+			for to, packets := range p.PassedOn {
+				out[n+">"+to] = packets
+			}
+			return err
+		})
+	}
+	return out
+}
+
+// If all nodes were asked at once, the order would depend on the bucket, and half of the packets would take another way.
+func TestLikelyNodesAreAskedBeforeAll(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n2")
+	c.steers()
+	conns := c.connect(40)
+	for _, step := range []struct {
+		story, owner    string
+		serving, likely []string
+		want            []string
+	}{
+		{"one likely node", "n1", nil, []string{"n2"}, []string{"n1>n2"}},
+		{"two likely nodes", "n3", nil, []string{"n2", "n1"}, []string{"n1>n2", "n3>n1"}},
+		{"the serving node begins with the first one", "n1", []string{"n3"}, []string{"n3", "n2"}, []string{"n3>n2"}},
+		{"the node that knows is not among them", "n3", nil, []string{"n1"}, []string{"n1>n2", "n1>n3", "n3>n1", "n3>n2"}},
+	} {
+		c.likely = step.likely
+		c.owned(step.owner)
+		c.steers(step.serving...)
+		c.alive(step.story, conns) // delayed acknowledgements of the last step are sent too
+		before := c.passedOn()
+		c.alive(step.story, conns)
+		used := c.passedOn()
+		maps.DeleteFunc(used, func(hop string, packets uint64) bool { return packets == before[hop] })
+		if got := slices.Sorted(maps.Keys(used)); !slices.Equal(got, step.want) {
+			t.Errorf("%s: packets took the hops %v, want %v", step.story, got, step.want)
+		}
+	}
+}
+
+func TestConnectionsLingerOnANodeThatServesNoNewOnes(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers()
+	c.connect(len(vips))
+	for node, want := range map[string][]bool{"n1": {false, true}, "n2": {false, false}} {
+		table := c.table(node)
+		table.Served = map[netip.Addr]bool{vips[0]: true}
+		c.in(node, func() error {
+			f, err := Lingering(table)
+			if got := []bool{f.MayHave(vips[0]), f.MayHave(vips[1])}; !slices.Equal(got, want) {
+				t.Errorf("%s serves %s. Connections to %v linger: %v, want %v", node, vips[0], vips, got, want)
+			}
+			return err
+		})
+	}
 }
 
 // Connection tracking takes a delayed or forged segment for invalid. The server answers it (RFC 9293, section
@@ -434,14 +531,8 @@ func TestResetOfUnknownConnectionDoesNotCirculate(t *testing.T) {
 	}
 	time.Sleep(300 * time.Millisecond) // circulating packets would be passed on thousands of times
 	passed := uint64(0)
-	for _, n := range c.nodes {
-		c.in(n, func() error {
-			p, err := c.drivers[n].Packets()
-			for _, packets := range p.PassedOn {
-				passed += packets
-			}
-			return err
-		})
+	for _, packets := range c.passedOn() {
+		passed += packets
 	}
 	if most := uint64(sent * len(c.nodes)); passed == 0 || passed > most {
 		t.Errorf("%d resets were passed on %d times, want 1 to %d", sent, passed, most)

@@ -93,8 +93,8 @@ func (b *builder) challenged(f family) exprs {
 	const answer, assured = 1, 1 << 2 // IP_CT_DIR_REPLY, IPS_ASSURED
 	const ack, synRSTAck = 0x10, 0x16
 	table := b.tables[f.table]
-	older := jumpTo(b.chain(table, "older", "", exprs{load(expr.PayloadBaseTransportHeader, tcpReserved, 1, r1), masked(markMask), vmap(b.maps[key(table, "passed")].set)},
-		exprs{verdict(expr.VerdictDrop, "")}))
+	older := jumpTo(b.chain(table, "older", "", exprs{verdict(expr.VerdictJump, askAll)},
+		append(f.ttlIs(expr.CmpOpLte, sentTTL), verdict(expr.VerdictDrop, "")))) // this node is the last one, and not the only one
 	addresses := b.vmap(table, "external", f.key, len(b.t.Egress.Addresses))
 	for addr := range b.t.Egress.Addresses {
 		if f.has(addr) {

@@ -82,6 +82,14 @@ func (f family) loadSource() expr.Any {
 // balance-alb change it. The TTL is large enough to reach a pod, and clients' packets arrive with a larger one.
 const sentTTL = 16
 
+// The TTL of a packet of an unknown connection says how far the search is. A node that routes such a packet lowers the TTL, and so cannot prolong
+// the search.
+const (
+	likelyTTL = sentTTL - 1 - iota // its receiver is a likely node (see [steering.Likely])
+	turnTTL                        // all nodes are asked, and it is its receiver's turn
+	lastTTL                        // its receiver must not pass it on
+)
+
 func (f family) loadTTL(register uint32) expr.Any {
 	return load(expr.PayloadBaseNetworkHeader, f.ttl, 1, register)
 }
@@ -94,9 +102,13 @@ func (f family) writeTTL(register uint32) expr.Any {
 	return write
 }
 
-// sent marks a packet as forwarded by a node.
-func (f family) sent() exprs {
-	return exprs{&expr.Immediate{Register: r1, Data: []byte{sentTTL}}, f.writeTTL(r1)}
+func (f family) setTTL(to byte) exprs {
+	return exprs{&expr.Immediate{Register: r1, Data: []byte{to}}, f.writeTTL(r1)}
+}
+
+// ttlIs continues a rule only if the packet's TTL compares to a value in this way.
+func (f family) ttlIs(op expr.CmpOp, value byte) exprs {
+	return exprs{f.loadTTL(r1), &expr.Cmp{Op: op, Register: r1, Data: []byte{value}}}
 }
 
 // whole continues a rule only for packets that are not fragments. Only the first fragment has ports.
@@ -136,7 +148,8 @@ func setPriority(to uint32) exprs {
 	return exprs{&expr.Immediate{Register: r1, Data: native(to)}, &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: r1}}
 }
 
-// mark writes how often a packet was passed on into the three free reserved bits of the TCP header.
+// mark writes the three free reserved bits of the TCP header (see [steering.Peer.Marks]). Since Linux 7.3, the kernel refuses that, because the byte
+// also contains the length of the header: the rule then ends, and the next one follows.
 func mark(passed byte) exprs {
 	return exprs{
 		load(expr.PayloadBaseTransportHeader, tcpReserved, 1, r1),
@@ -147,6 +160,17 @@ func mark(passed byte) exprs {
 }
 
 const markMask = 0x0e
+
+// loadMark sets r1 to a packet's mark, shifted to the left by one bit.
+func loadMark() exprs {
+	return exprs{load(expr.PayloadBaseTransportHeader, tcpReserved, 1, r1), masked(markMask)}
+}
+
+// marked continues a rule only for packets with a mark. unmark removes it.
+func marked() exprs { return append(loadMark(), notEqual(0)) }
+func unmark() exprs { return append(marked(), mark(0)...) }
+
+func goTo(chain string) exprs { return exprs{verdict(expr.VerdictGoto, chain)} }
 
 func native(n uint32) []byte { return binaryutil.NativeEndian.PutUint32(n) }
 func port(n uint16) []byte   { return binaryutil.BigEndian.PutUint16(n) }

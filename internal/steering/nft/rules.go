@@ -170,13 +170,12 @@ func (b *builder) link(l steering.Link) {
 	for _, p := range l.Peers {
 		name := sendingName(p.Node, l.Interface)
 		var rules []exprs
-		for _, f := range families {
-			rules = append(rules, slices.Concat(exprs{meta(expr.MetaKeyPROTOCOL), equal(port(f.etherType)...)}, f.sent()))
+		for _, f := range families { // packets that are passed on have been counted, and have their TTL
+			rules = append(rules, slices.Concat(exprs{meta(expr.MetaKeyIIF), notEqual(native(uint32(b.devices[loopback]))...),
+				meta(expr.MetaKeyPROTOCOL), equal(port(f.etherType)...)}, f.setTTL(sentTTL), exprs{b.count(b.ingress, p.Node)}))
 		}
-		rules = append(rules,
-			exprs{meta(expr.MetaKeyIIF), notEqual(native(uint32(b.devices[loopback]))...), b.count(b.ingress, p.Node)}, // the chains of lookup count the others
-			slices.Concat(setMACs(l.MAC, p.MAC), ahead(), b.sendOut(l), exprs{verdict(expr.VerdictDrop, "")}))
-		b.chain(b.ingress, name, fmt.Sprint(l.MAC, p), rules...)
+		rules = append(rules, slices.Concat(setMACs(l.MAC, p.MAC), ahead(), b.sendOut(l), exprs{verdict(expr.VerdictDrop, "")}))
+		b.chain(b.ingress, name, fmt.Sprint(l.MAC, p.MAC), rules...)
 		b.chains[key(b.ingress, name)].sends = true
 		to[p.Node] = verdictOf{kind: expr.VerdictJump, chain: name} // it returns if the chain is empty: see Driver.bypassGone
 	}
@@ -204,7 +203,7 @@ func (b *builder) link(l steering.Link) {
 		}
 		answers := b.answers(l, f, to)
 		versions.elements[string(port(f.etherType))] = jumpTo(b.chain(b.ingress, "steer"+f.name+"-"+l.Interface, fmt.Sprint(len(answers)), slices.Concat(
-			[]exprs{{f.loadTTL(r1), &expr.Cmp{Op: expr.CmpOpLte, Register: r1, Data: []byte{sentTTL}}, verdict(expr.VerdictAccept, "")}},
+			[]exprs{append(f.ttlIs(expr.CmpOpLte, sentTTL), verdict(expr.VerdictAccept, ""))},
 			answers,
 			[]exprs{{f.destination(), vmap(addresses.set)}})...))
 	}
@@ -228,7 +227,7 @@ func (b *builder) toAll(l steering.Link, f family) (chain string) {
 	rules := []exprs{{&expr.Limit{Type: expr.LimitTypePkts, Rate: errorsPerSecond, Unit: expr.LimitTimeSecond, Over: true}, verdict(expr.VerdictAccept, "")}}
 	for _, p := range l.Peers {
 		// This node's own packet keeps its TTL: a checksum of the network card may cover it (CHECKSUM_COMPLETE).
-		rules = append(rules, slices.Concat(exprs{f.loadTTL(r2)}, f.sent(), setMACs(l.MAC, p.MAC), b.sendOut(l), exprs{f.writeTTL(r2)}))
+		rules = append(rules, slices.Concat(exprs{f.loadTTL(r2)}, f.setTTL(sentTTL), setMACs(l.MAC, p.MAC), b.sendOut(l), exprs{f.writeTTL(r2)}))
 	}
 	return b.chain(b.ingress, "errors"+f.name+"-"+l.Interface, fmt.Sprint(l), append(rules, setMACs(l.MAC, l.MAC))...)
 }
@@ -245,8 +244,7 @@ func (b *builder) set(name string, set steering.Set, f family, buckets *verdicts
 	}
 	l4 := meta(expr.MetaKeyL4PROTO)
 	// This node accepts a packet that another node has passed on, even if it does not know that node yet.
-	rules := []exprs{slices.Concat(exprs{l4, equal(unix.IPPROTO_TCP)}, f.whole(),
-		exprs{load(expr.PayloadBaseTransportHeader, tcpReserved, 1, r1), masked(markMask), notEqual(0), verdict(expr.VerdictAccept, "")})}
+	rules := []exprs{slices.Concat(exprs{l4, equal(unix.IPPROTO_TCP)}, f.whole(), marked(), exprs{verdict(expr.VerdictAccept, "")})}
 	if !set.ByClient {
 		rules = append(rules, slices.Concat(exprs{l4, equal(unix.IPPROTO_TCP)}, f.whole(), f.bucket(true, among), exprs{vmap(buckets.set)}))
 	}

@@ -1,0 +1,129 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/go-kit/log/level"
+
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// This file has the server's goroutines that read the kernel's table of connections, which can take long.
+
+const (
+	// unansweredAfter is how long a pod may take to answer the first packet of a connection. During forgetTime after a
+	// node is gone, connections without an answer are removed from the kernel's table.
+	unansweredAfter = 300 * time.Millisecond
+	forgetTime      = 10 * time.Second
+	// lingeringInterval is the time between two checks whether lingering connections have ended. Until then, packets take a needless hop.
+	lingeringInterval = 30 * time.Second
+)
+
+// forget removes unanswered connections from the kernel's table for some time after a node is gone.
+func (s *server) forget(ctx context.Context) {
+	tick := time.NewTicker(unansweredAfter)
+	tick.Stop() // until a node is gone
+	defer tick.Stop()
+	for until := (time.Time{}); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.lost:
+			until = time.Now().Add(forgetTime)
+			tick.Reset(unansweredAfter)
+		case <-tick.C:
+			if time.Now().After(until) {
+				tick.Stop()
+				continue
+			}
+			began := time.Now()
+			s.mu.Lock()
+			err := s.kernel.Unanswered(s.table)
+			s.mu.Unlock()
+			tick.Reset(max(unansweredAfter, 3*time.Since(began))) // with many connections, changes would wait
+			if err != nil {
+				level.Warn(s.logger).Log("msg", "cannot forget connections to pods of a dead node: some clients wait until they give up", "err", err)
+			}
+		}
+	}
+}
+
+// updatePortUse updates the use of source ports while pods use external addresses.
+func (s *server) updatePortUse(ctx context.Context) {
+	var pause <-chan time.Time // nil while no pod does
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.egress:
+			if pause != nil {
+				continue
+			}
+		case <-pause:
+		}
+		s.mu.Lock()
+		table, tables := s.table, s.tables
+		s.mu.Unlock()
+		if pause = nil; len(table.Egress.Addresses) == 0 {
+			continue
+		}
+		began := time.Now()
+		use, err := s.kernel.PortUse(table)
+		took := time.Since(began)
+		pause = time.After(pauseAfter(renewInterval, took))
+		if err != nil {
+			level.Warn(s.logger).Log("msg", "cannot read how many source ports the connections of pods use", "err", err)
+			continue
+		}
+		s.mu.Lock()
+		if s.portUse = use; s.tables != tables {
+			s.portUse.Elsewhere = nil
+			pause = time.After(pauseAfter(time.Second, took)) // pods wait for it
+		}
+		s.mu.Unlock()
+	}
+}
+
+// updateLingering looks for lingering connections at the start and after this node has stopped serving an address, and then until they have ended.
+func (s *server) updateLingering(ctx context.Context) {
+	var again <-chan time.Time // nil while there are none
+	var next time.Time         // no reading before this time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.stopped:
+		case <-again:
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(max(time.Until(next), steering.Settling)): // until all nodes send new connections elsewhere
+		}
+		s.mu.Lock()
+		table, fails := s.table, s.failure != ""
+		s.mu.Unlock()
+		if again = nil; fails {
+			continue
+		}
+		began := time.Now()
+		lingering, err := s.kernel.Lingering(table)
+		next = time.Now().Add(pauseAfter(0, time.Since(began)))
+		if err != nil {
+			level.Warn(s.logger).Log("msg", "cannot read which connections this node still serves: their packets pass more nodes than necessary", "err", err)
+			continue
+		}
+		if lingering != (network.AddressFilter{}) {
+			again = time.After(lingeringInterval)
+		}
+		s.mu.Lock()
+		s.lingering = lingering
+		s.mu.Unlock()
+	}
+}
+
+// pauseAfter returns the time until the kernel's table is read again. With many connections, that takes long. All readings of one kind use at most a
+// hundredth of a core.
+func pauseAfter(least, took time.Duration) time.Duration { return max(least, 100*took) }
