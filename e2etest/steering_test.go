@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/nftables"
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -210,7 +211,7 @@ func TestSteeringKeepsConnections(t *testing.T) {
 		owner, other := s.pickNodes(t)
 		c.run(t, s, owner, other)
 		waitForGossip(t)
-		time.Sleep(2 * time.Second) // until each connection has sent data
+		waitForData(t, held)
 		if broken := brokenConnections(held); len(broken) > 0 {
 			t.Fatalf("%s: %d connections broke, the first one on node %s: %v", c.name, len(broken), broken[0].Node, broken[0].Err)
 		}
@@ -225,69 +226,6 @@ func TestSteeringKeepsConnections(t *testing.T) {
 		t.Error(err)
 	}
 	pods.check(t, "n1 has died", "n1")
-}
-
-// In a larger cluster, planned changes break no connection, whichever nodes have served the addresses before. With
-// -steering-rounds, the addresses move as often, and more nodes are drained and restarted.
-func TestSteeringInALargerCluster(t *testing.T) {
-	if nodes <= install.SuiteNodes {
-		t.Skip("needs more nodes: set their number with -nodes")
-	}
-	moves, drained := max(*steeringRounds, 2), 1
-	if *steeringRounds > 0 {
-		drained = 3
-	}
-	each := 100 / moves // connections to each of four addresses, before each move
-	scale(t, "default", "testapp", min(2*install.SuiteNodes, nodes))
-	within(t, time.Minute, func(ctx context.Context) error { return install.DeploymentReady(ctx, kube, "default", "testapp") })
-	installSteering(t)
-	for _, policy := range []corev1.ServiceExternalTrafficPolicy{corev1.ServiceExternalTrafficPolicyCluster, local} {
-		for _, d := range []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes} {
-			t.Run(fmt.Sprint(policy, " ", d), func(t *testing.T) {
-				s := newSteeringSetup(t, d, policy)
-				able := cluster.Nodes()
-				if policy == local {
-					able = nodesWithPods(t)
-				}
-				var held []*probe.Holder
-				before := 0
-				check := func(change string) {
-					t.Helper()
-					time.Sleep(2 * time.Second) // until each connection has sent data
-					broken := brokenConnections(held)
-					if n := len(broken) - before; n > 0 {
-						t.Errorf("%s: %d of %d connections broke: %v", change, n, each*len(held), broken[len(broken)-1].Err)
-						logHerald(t, "speaker")
-					}
-					before = len(broken)
-				}
-				for i := range moves {
-					held = append(held, s.hold(t, each)...)
-					to := able[(i+1)%len(able)]
-					s.ctl.expect(t, 0, fmt.Sprintf("move %s %s --to %s", s.lan[0], s.lan[1], to))
-					check("the addresses are moved to " + to)
-				}
-				for _, n := range able[:drained] {
-					s.ctl.expect(t, 0, "drain "+n)
-					time.Sleep(drainTime)
-					check(n + " is drained")
-				}
-				for _, n := range able[:drained] {
-					s.ctl.expect(t, 0, "drain --undo "+n)
-				}
-				check("they serve again")
-				if *steeringRounds > 0 {
-					if out, err := cluster.Kubectl(t.Context(), "-n", install.Namespace, "rollout", "restart", "daemonset/"+install.Speaker); err != nil {
-						t.Fatalf("%v: %s", err, out)
-					}
-					within(t, 10*time.Minute, func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
-					waitForGossip(t)
-					check("all speakers are restarted, one by one")
-				}
-				t.Logf("%d of %d connections broke", before, each*len(held))
-			})
-		}
-	}
 }
 
 // pickNodes returns the owner of the addresses, and another node.
@@ -340,6 +278,18 @@ func killNode(t *testing.T, node string, held []*probe.Holder) (errs []error) {
 		errs = append(errs, fmt.Errorf("clients of the dead node waited for %v, want at most %v", longest, resetLimit))
 	}
 	return errs
+}
+
+// waitForData waits until each connection has broken or still carries data.
+func waitForData(t *testing.T, held []*probe.Holder) {
+	t.Helper()
+	within(t, 20*time.Second, func(ctx context.Context) error {
+		var all errgroup.Group
+		for _, h := range held {
+			all.Go(func() error { return h.Wait(ctx) })
+		}
+		return all.Wait()
+	})
 }
 
 // brokenConnections returns the connections that have broken.

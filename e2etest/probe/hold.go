@@ -237,6 +237,26 @@ func (h *Holder) recordBreak(c *connection, err error) {
 	h.breaks = append(h.breaks, Break{Held: c.Held, At: now, Err: err})
 }
 
+// Wait waits until each connection has received data that was sent from now on, or has broken.
+func (h *Holder) Wait(ctx context.Context) error {
+	since := time.Now().Add(h.config.Echo) // earlier data can be on its way
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		h.mu.Lock()
+		silent := slices.DeleteFunc(slices.Clone(h.held), func(c *connection) bool { return c.broken || c.last.After(since) })
+		h.mu.Unlock()
+		if len(silent) == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%d of %d connections to %s receive nothing, one of them from %s: %w", len(silent), len(h.held), h.config.Address, silent[0].Node, ctx.Err())
+		case <-tick.C:
+		}
+	}
+}
+
 // Stop closes every connection, which does not count as a break, and returns the report. It may be called again.
 func (h *Holder) Stop() HoldReport {
 	h.mu.Lock()

@@ -147,9 +147,16 @@ func TestSilenceIsReportedAsAStall(t *testing.T) {
 	if open := h.Report().Stalls[0]; !open.To.IsZero() {
 		t.Errorf("a stall that has not ended is reported to have ended at %s", open.To)
 	}
-	time.Sleep(outage - time.Since(began))
+	paused, cancel := context.WithDeadline(t.Context(), began.Add(outage))
+	defer cancel()
+	if h.Wait(paused) == nil {
+		t.Error("Wait returns although the connections are silent")
+	}
 	s.paused.Store(false)
 	lasted := time.Since(began)
+	if err := h.Wait(t.Context()); err != nil {
+		t.Error(err)
+	}
 	eventually(t, "both have ended", func() bool {
 		r := h.Report()
 		return len(r.Stalls) == 2 && !r.Stalls[0].To.IsZero() && !r.Stalls[1].To.IsZero()

@@ -516,26 +516,34 @@ func TestUnknownConnectionIsReset(t *testing.T) {
 	}
 }
 
-// The kernel does not translate the address of a reset of an unknown connection. The last node that receives it routes it to the owner of the address.
-func TestResetOfUnknownConnectionDoesNotCirculate(t *testing.T) {
-	c := newCluster(t)
-	for _, n := range c.nodes {
-		c.nft(n, "delete table inet firewall")
-	}
-	c.owned("n1")
-	c.steers()
-	raw, client := c.rawTCP(), c.hosts.Host(lab.Client).IPv4
-	const sent = 20
-	for port := uint16(1001); port <= 1000+sent; port++ {
-		send(t, raw, segment(netip.AddrPortFrom(client, port), netip.AddrPortFrom(vips[0], 80), 1, 1, rst))
-	}
-	time.Sleep(300 * time.Millisecond) // circulating packets would be passed on thousands of times
-	passed := uint64(0)
-	for _, packets := range c.passedOn() {
-		passed += packets
-	}
-	if most := uint64(sent * len(c.nodes)); passed == 0 || passed > most {
-		t.Errorf("%d resets were passed on %d times, want 1 to %d", sent, passed, most)
+// The kernel does not translate the address of a reset of an unknown connection, nor that of a packet for another port than the Service's. The last
+// node that receives it could route it to the owner of the address.
+func TestPacketsOfUnknownConnectionsDoNotCirculate(t *testing.T) {
+	for _, earlier := range [][]string{nil, {"n2"}} {
+		c := newCluster(t)
+		if earlier != nil && !c.writesMarks() {
+			continue
+		}
+		for _, n := range c.nodes {
+			c.nft(n, "delete table inet firewall")
+		}
+		c.earlier = earlier
+		c.owned("n1")
+		c.steers()
+		raw, client := c.rawTCP(), c.hosts.Host(lab.Client).IPv4
+		const sent = 40
+		for port := uint16(1001); port <= 1000+sent/2; port++ {
+			send(t, raw, segment(netip.AddrPortFrom(client, port), netip.AddrPortFrom(vips[0], 80), 1, 1, rst))
+			send(t, raw, segment(netip.AddrPortFrom(client, port), netip.AddrPortFrom(vips[0], 81), 1, 1, ackPSH))
+		}
+		time.Sleep(300 * time.Millisecond) // circulating packets would be passed on thousands of times
+		passed := uint64(0)
+		for _, packets := range c.passedOn() {
+			passed += packets
+		}
+		if most := uint64(sent * len(c.nodes)); passed == 0 || passed > most {
+			t.Errorf("earlier versions on %v: %d packets were passed on %d times, want 1 to %d", earlier, sent, passed, most)
+		}
 	}
 }
 

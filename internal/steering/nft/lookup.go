@@ -89,8 +89,10 @@ func (s search) connections() string {
 		slices.Concat(unmarked, s.ttlIs(expr.CmpOpGt, likelyTTL), exprs{s.destination(), vmap(firstLikely.set)}),
 		slices.Concat(unmarked, s.ttlIs(expr.CmpOpEq, likelyTTL), exprs{s.destination(), vmap(nextLikely.set)}),
 		exprs{verdict(expr.VerdictJump, s.all())},
-		// This is the last node. The kernel does not translate the address of an invalid packet, such as one that ends a connection, and would route it.
-		slices.Concat(invalid, s.ttlIs(expr.CmpOpLt, sentTTL), drop),
+		// This is the last node. It would route a packet whose address the kernel does not translate: an invalid one, or one for another port than the
+		// Service's. Earlier versions recognize such a packet only by its mark.
+		slices.Concat(s.ttlIs(expr.CmpOpLte, sentTTL), invalid, drop),
+		slices.Concat(s.ttlIs(expr.CmpOpLte, sentTTL), mark(steering.LastHop)),
 	)...)
 }
 
