@@ -26,7 +26,8 @@ import (
 const ContainerEnv = "HERALD_LAB_CONTAINER"
 
 const (
-	// probeAtFirst is the probe interval until a container has been ready once.
+	// probeAtFirst is the probe interval of a container that has just started. It grows until the container has been ready once, so that the probes of
+	// 100 nodes leave them time to start.
 	probeAtFirst = 50 * time.Millisecond
 	// restartDelay is the time between the end of a container and its next start.
 	restartDelay = time.Second
@@ -194,7 +195,7 @@ func (p *pod) probe(ctx context.Context, i int) {
 			tolerated = int(r.FailureThreshold)
 		}
 	}
-	wasReady := false
+	wasReady, started := false, time.Now()
 	for failures := 0; ctx.Err() == nil; {
 		if check(ctx) == nil {
 			failures, wasReady = 0, true
@@ -207,7 +208,7 @@ func (p *pod) probe(ctx context.Context, i int) {
 		p.update(ctx, i, func(s *corev1.ContainerStatus) { s.Ready = failures == 0 || s.Ready && failures < tolerated })
 		pause := wait
 		if !wasReady {
-			pause = probeAtFirst
+			pause = min(max(probeAtFirst, time.Since(started)/8), wait)
 		}
 		select {
 		case <-ctx.Done():
