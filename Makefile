@@ -168,7 +168,7 @@ e2e-demo:
 e2e-light e2e-containers: e2e-%:
 	HERALD_LAB=$(addsuffix -$*,$(HERALD_LAB)) $(GOTEST) --format testname -- -vet=off -count=1 -timeout 25m ./e2etest -half=$*
 	$(if $(filter light,$*),HERALD_LAB=$(addsuffix -nine,$(HERALD_LAB)) $(GOTEST) --format testname -- -vet=off -count=1 -timeout 10m ./e2etest \
-		-light -nodes 9 -run '^TestSteeringInALargerCluster$$/^Cluster_EntryNode$$')
+		-light -nodes 9 -run '^TestSteeringInALargerCluster$$')
 
 .PHONY: situations
 situations: images-host ## reproduce common user problems on a real cluster, and test the lab (root)

@@ -31,6 +31,13 @@ metadata: {name: routed, annotations: {heraldlb.io/allow-release: "true"}}
 spec: {addresses: [203.0.113.0/24, 2001:db8:9::/112], autoAssign: false}
 ---
 apiVersion: heraldlb.io/v1beta1
+kind: BGPAdvertisement
+metadata: {name: routed}
+spec: {ipAddressPools: [routed]}
+---` + bfdProfiles
+
+const bfdProfiles = `
+apiVersion: heraldlb.io/v1beta1
 kind: BFDProfile
 metadata: {name: routed}
 spec: {transmitInterval: 100, receiveInterval: 100, detectMultiplier: 3}
@@ -39,11 +46,6 @@ apiVersion: heraldlb.io/v1beta1
 kind: BFDProfile
 metadata: {name: default}
 spec: {transmitInterval: 300, receiveInterval: 300, detectMultiplier: 3}
----
-apiVersion: heraldlb.io/v1beta1
-kind: BGPAdvertisement
-metadata: {name: routed}
-spec: {ipAddressPools: [routed]}
 ---
 `
 

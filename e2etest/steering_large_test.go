@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,48 +28,54 @@ func TestSteeringInALargerCluster(t *testing.T) {
 	within(t, time.Minute, func(ctx context.Context) error { return install.DeploymentReady(ctx, kube, "default", "testapp") })
 	installSteering(t)
 	t.Run("few nodes are asked", fewNodesAreAsked)
-	for _, policy := range []corev1.ServiceExternalTrafficPolicy{corev1.ServiceExternalTrafficPolicyCluster, local} {
-		for _, d := range []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes} {
-			t.Run(fmt.Sprint(policy, " ", d), func(t *testing.T) { nothingPlannedBreaksConnections(t, d, policy) })
-		}
-	}
+	t.Run("planned changes", plannedChangesBreakNothing)
 }
 
-func nothingPlannedBreaksConnections(t *testing.T, d v1beta1.Distribution, policy corev1.ServiceExternalTrafficPolicy) {
+// Each policy and distribution has 400 connections, half of them by ARP and NDP and half by BGP.
+func plannedChangesBreakNothing(t *testing.T) {
 	moves, drained := max(*steeringRounds, 2), 1
 	if *steeringRounds > 0 {
 		drained = 3
 	}
-	each := 100 / moves // connections to each of four addresses, before each move
-	s, able := newSteeringSetup(t, d, policy), cluster.Nodes()
-	if policy == local {
-		able = nodesWithPods(t)
+	each := 100 / moves // connections to each address, before each move
+	connectRouter(t)
+	all, setups, held := steeringSetup{ctl: heraldctl(t)}, map[string]steeringSetup{}, map[string][]*probe.Holder{}
+	for _, policy := range []corev1.ServiceExternalTrafficPolicy{corev1.ServiceExternalTrafficPolicyCluster, local} {
+		for _, d := range []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes} {
+			name := strings.ToLower(fmt.Sprint(policy, "-", d))
+			setups[name] = addSteeringSetup(t, name, 240+len(setups), d, policy)
+			all.lan = append(all.lan, setups[name].lan...)
+		}
 	}
-	var held []*probe.Holder
-	before, began := 0, time.Now()
+	began := time.Now()
 	check := func(change string) {
 		t.Helper()
-		waitForData(t, held)
-		broken := brokenConnections(held)
-		t.Logf("%s: %d of %d connections are broken after %v", change, len(broken), each*len(held), time.Since(began).Round(time.Second))
-		if len(broken) > before {
-			t.Errorf("the last one broke on %s: %v", broken[len(broken)-1].Node, broken[len(broken)-1].Err)
-			logHerald(t, "speaker")
+		waitForData(t, slices.Concat(slices.Collect(maps.Values(held))...))
+		for name, h := range held {
+			if broken := brokenConnections(h); len(broken) > 0 {
+				logHerald(t, "speaker")
+				t.Fatalf("%s: %d of %d connections to %s broke, the first one to %s on %s: %v", change, len(broken), each*len(h), name, broken[0].Remote, broken[0].Node, broken[0].Err)
+			}
 		}
-		before, began = len(broken), time.Now()
+		t.Logf("%s: no connection broke, %v", change, time.Since(began).Round(time.Second))
+		began = time.Now()
 	}
+	able := nodesWithPods(t)
 	for i := range moves {
-		held = append(held, s.hold(t, each)...)
-		s.move(t, able[(i+1)%len(able)])
+		for name, s := range setups {
+			held[name] = append(held[name], s.hold(t, each)...)
+		}
+		all.move(t, able[(i+1)%len(able)])
 		check("the addresses are moved")
 	}
-	for _, n := range able[:drained] {
-		s.ctl.expect(t, 0, "drain "+n)
+	for i := range drained {
+		n := able[(moves+i)%len(able)] // first the owner
+		all.ctl.expect(t, 0, "drain "+n)
 		time.Sleep(drainTime)
 		check(n + " is drained")
 	}
-	for _, n := range able[:drained] {
-		s.ctl.expect(t, 0, "drain --undo "+n)
+	for i := range drained {
+		all.ctl.expect(t, 0, "drain --undo "+able[(moves+i)%len(able)])
 	}
 	check("they serve again")
 	if *steeringRounds > 0 {
@@ -84,13 +91,15 @@ func nothingPlannedBreaksConnections(t *testing.T, d v1beta1.Distribution, polic
 // move moves the addresses on the LAN to a node, and waits until it answers for them.
 func (s steeringSetup) move(t *testing.T, to string) {
 	t.Helper()
-	s.ctl.expect(t, 0, fmt.Sprintf("move %s %s --to %s", s.lan[0], s.lan[1], to), to)
+	s.ctl.expect(t, 0, "move "+strings.Trim(fmt.Sprint(s.lan), "[]")+" --to "+to, to)
 }
 
 // Packets of old connections pass only nodes that have connections to their address, also after these have restarted.
 func fewNodesAreAsked(t *testing.T) {
-	s, owned := steeringSetup{lan: serviceOn(t, "few", 250, "n1"), ctl: heraldctl(t)}, []string{"n1", "n2", "n3", "n4"}
+	apply(t, append(dualStackPool("few", 250), l2Advertisement("few", "")...))
+	s, owned := steeringSetup{lan: addresses(serviceFromPool(t, "few", "few")), ctl: heraldctl(t)}, []string{"n1", "n2", "n3", "n4"}
 	waitForRules(t, s.lan)
+	s.move(t, owned[0])
 	var held []*probe.Holder
 	for _, next := range owned[1:] {
 		held = append(held, s.hold(t, 20)...)

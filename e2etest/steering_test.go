@@ -1,13 +1,13 @@
 package e2etest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -58,19 +58,32 @@ func installSteering(t *testing.T) {
 // newSteeringSetup creates the Services. Their connections are served by the nodes of a distribution.
 func newSteeringSetup(t *testing.T, d v1beta1.Distribution, policy corev1.ServiceExternalTrafficPolicy) steeringSetup {
 	t.Helper()
-	distribution := "distribution: " + string(d)
-	apply(t, append(dualStackPool("steered", 250), l2Advertisement("steered", preferNode("n1")+", "+distribution)...))
-	s := steeringSetup{ctl: heraldctl(t)}
-	s.lan = addresses(service(t, app.Service{Name: "steered", Selects: "testapp", ExternalTrafficPolicy: string(policy),
-		Annotations: map[string]string{"heraldlb.io/address-pool": "steered"}}))
-	owners(t, s.lan)
-	peer := bgpPeer(lab.RouterBFDPort, "routed")
+	connectRouter(t)
+	return addSteeringSetup(t, "steered", 250, d, policy)
+}
+
+// connectRouter gives all nodes a BGP session with the lab's router.
+func connectRouter(t *testing.T) {
+	t.Helper()
 	if nodes > install.SuiteNodes { // BFD would take pauses of a machine with that many speakers for dead paths
-		peer = bgpPeer(lab.RouterPort, "")
+		apply(t, bytes.Replace(bgpPeer(lab.RouterPort, ""), []byte("holdTime: 3s"), []byte("holdTime: 90s"), 1))
+		return
 	}
-	apply(t, append([]byte(strings.Replace(bgpObjects, "{ipAddressPools: [routed]}", "{ipAddressPools: [routed], "+distribution+"}", 1)), peer...))
-	s.routed = addresses(service(t, app.Service{Name: "steered-by-router", Selects: "testapp", ExternalTrafficPolicy: string(policy),
-		Annotations: map[string]string{"heraldlb.io/address-pool": "routed"}}))
+	apply(t, append([]byte(bfdProfiles), bgpPeer(lab.RouterBFDPort, "routed")...))
+}
+
+// addSteeringSetup creates the Services NAME and NAME-by-router, whose addresses end with a number.
+func addSteeringSetup(t *testing.T, name string, number int, d v1beta1.Distribution, policy corev1.ServiceExternalTrafficPolicy) steeringSetup {
+	t.Helper()
+	distribution, routed := "distribution: "+string(d), name+"-by-router"
+	apply(t, slices.Concat(dualStackPool(name, number), l2Advertisement(name, preferNode("n1")+", "+distribution), []byte("---\n"),
+		poolManifest(routed, fmt.Sprintf(`addresses: ["203.0.113.%d/32", "2001:db8:9::%[1]d/128"]`, number)),
+		fmt.Appendf(nil, "---\napiVersion: heraldlb.io/v1beta1\nkind: BGPAdvertisement\nmetadata: {name: %s}\nspec: {ipAddressPools: [%[1]s], %s}\n", routed, distribution)))
+	create := func(name string) []netip.Addr {
+		return addresses(service(t, app.Service{Name: name, Selects: "testapp", ExternalTrafficPolicy: string(policy), Annotations: map[string]string{"heraldlb.io/address-pool": name}}))
+	}
+	s := steeringSetup{lan: create(name), routed: create(routed), ctl: heraldctl(t)}
+	owners(t, s.lan)
 	announcing := cluster.Nodes()
 	if policy == local {
 		announcing = nodesWithPods(t)
@@ -137,12 +150,16 @@ func nodesWithPods(t *testing.T) (out []string) {
 // hold holds a number of connections to each address.
 func (s steeringSetup) hold(t *testing.T, count int) (held []*probe.Holder) {
 	t.Helper()
+	echo := 200 * time.Millisecond
+	if nodes > 30 { // one machine passes the packets through all of them
+		echo = time.Second
+	}
 	for i, a := range slices.Concat(s.lan, s.routed) {
 		from := "client"
 		if i >= len(s.lan) {
 			from = "remote"
 		}
-		h, err := probe.Hold(t.Context(), probe.HoldConfig{Dial: cluster.Dialer(from), Address: hostPort(a, app.EchoPort), Count: count, Echo: 200 * time.Millisecond})
+		h, err := probe.Hold(t.Context(), probe.HoldConfig{Dial: cluster.Dialer(from), Address: hostPort(a, app.EchoPort), Count: count, Echo: echo})
 		if err != nil {
 			t.Fatal(err)
 		}
