@@ -10,6 +10,8 @@ resources:
 - ../controller
 - ../speaker
 - rbac.yaml
+components:
+- ../steering-container
 patches:
 - target: {kind: Deployment, name: herald-controller}
   patch: |

@@ -153,7 +153,7 @@ func TestSteeringLeavesNothingOnNodes(t *testing.T) {
 	}
 	install := func() {
 		t.Helper()
-		s.kubectl("apply", "--server-side", "-f", filepath.Join(root, "manifests", "herald-steering.yaml"))
+		s.kubectl("apply", "--server-side", "-f", filepath.Join(root, "manifests", "herald.yaml"))
 		s.configure()
 		service := filepath.Join(t.TempDir(), "web.yaml")
 		web := app.Service{Name: "web", Selects: "testapp", Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": "lan"}}

@@ -1,6 +1,6 @@
 {{- include "herald.addedValues" . }}
 {{- $program := dict "root" $ "program" "speaker" }}
-{{- $kernel := or .Values.steering.enabled .Values.returnPath.enabled }}
+{{- $kernel := include "herald.kernel" .Values }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
