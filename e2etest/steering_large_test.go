@@ -44,7 +44,7 @@ func plannedChangesBreakNothing(t *testing.T) {
 	for _, policy := range []corev1.ServiceExternalTrafficPolicy{corev1.ServiceExternalTrafficPolicyCluster, local} {
 		for _, d := range []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes} {
 			name := strings.ToLower(fmt.Sprint(policy, "-", d))
-			setups[name] = addSteeringSetup(t, name, 240+len(setups), d, policy)
+			setups[name] = addSteeringSetup(t, name, 250+len(setups), d, policy)
 			all.lan = append(all.lan, setups[name].lan...)
 		}
 	}

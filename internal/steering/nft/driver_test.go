@@ -829,3 +829,40 @@ func BenchmarkApply(b *testing.B) {
 		b.Fatal(err)
 	}
 }
+
+// BenchmarkApplyInALargeCluster measures the cost of 100 nodes that serve an address together: to create the tables, to drain a node, and to remove a
+// dead one.
+func BenchmarkApplyInALargeCluster(b *testing.B) {
+	c := newCluster(b)
+	table := func(alive, serving int) steering.Table {
+		t := steering.Table{Self: "n001", Links: []steering.Link{{Interface: "eth0", MAC: c.mac("n1")}}}
+		var set steering.Set
+		for i := range 100 {
+			name := fmt.Sprintf("n%03d", i+1)
+			t.Nodes = append(t.Nodes, name)
+			if i > 0 && i < alive {
+				t.Links[0].Peers = append(t.Links[0].Peers, steering.Peer{Node: name, MAC: network.MAC{2, 5: byte(i)}, HasIPv4: true, HasIPv6: true, Turn: steering.InTurn})
+			}
+			if i < serving {
+				set.Nodes = append(set.Nodes, steering.Node{Name: name})
+			}
+		}
+		t.Sets, t.Addresses = map[string]steering.Set{set.Name(): set}, map[netip.Addr]string{vips[0]: set.Name(), vips[1]: set.Name()}
+		return t
+	}
+	took, d := map[string]time.Duration{}, c.drivers["n1"]
+	for b.Loop() {
+		for _, step := range []struct {
+			unit           string
+			alive, serving int
+		}{{"ms/all", 100, 100}, {"ms/drain", 100, 99}, {"ms/death", 99, 99}} {
+			t, began := table(step.alive, step.serving), time.Now()
+			c.in("n1", func() error { return d.Apply(t) })
+			took[step.unit] += time.Since(began)
+		}
+		c.in("n1", d.Remove)
+	}
+	for unit, sum := range took {
+		b.ReportMetric(sum.Seconds()*1000/float64(b.N), unit)
+	}
+}
