@@ -52,10 +52,14 @@ type kernel struct {
 func (k *kernel) Steers() bool { return !k.off }
 
 func (k *kernel) Return(t steering.Table) ([]string, error) {
-	if k.proxy != nil && k.proxy.Check(time.Now()) != nil { // eBPF programs send the answers
-		t.Addresses = nil
-	}
-	err := privilege.With(privilege.NetAdmin, func() error { return k.returns.Apply(t) })
+	err := privilege.With(privilege.NetAdmin, func() error {
+		if k.proxy == nil || k.proxy.Check(time.Now()) == nil {
+			return k.returns.Apply(t)
+		}
+		// eBPF programs send the answers, or the kernel has no nftables. Then it has no table either, and Apply reports the reason.
+		_ = k.returns.Apply(steering.Table{})
+		return nil
+	})
 	return k.returns.Interfaces(), err
 }
 

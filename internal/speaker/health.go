@@ -1,6 +1,7 @@
 package speaker
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,6 +41,8 @@ func (l *Loop) publishHealth() {
 	case l.draining:
 	case !known:
 		l.setReady(fmt.Errorf("announce: Node %q not found: --node-name must be the name of the Node on which this speaker runs", l.node))
+	case !l.steering.holdBack.IsZero() && l.state.HasPeer(l.node): // a rolling update would withdraw the routes of the next node too
+		l.setReady(errors.New("announce: no routes are announced until this node steers connections"))
 	default:
 		l.setReady(nil)
 	}

@@ -203,6 +203,7 @@ func (l *Loop) read() *changes {
 	notReady := l.ring.Ready()
 	c.now = time.Now()
 	l.owner.SetClaims(l.ring.TakeClaims(), c.now)
+	l.steering.updateHold(c.now, l.started || notReady == nil, l.proven(c.now))
 	if notReady == nil {
 		l.publishHealth()
 	} else if !l.started {
@@ -210,7 +211,6 @@ func (l *Loop) read() *changes {
 		l.setReady(fmt.Errorf("announce: not announcing until the gossip ring is joined: %w", notReady))
 	}
 	c.joined, c.proven = l.started, l.proven(c.now)
-	l.steering.updateHold(c)
 	if c.joined {
 		l.owner.SetJoined(notReady == nil && !l.draining)
 		if c.ring = before.ring || l.unread.ring; c.ring {

@@ -20,7 +20,8 @@ import (
 type Steering interface {
 	// Steer replaces the table.
 	Steer(steering.Table)
-	// Ready returns why the kernel does not follow the table; nil if it does.
+	// Ready returns why the kernel does not follow the table; nil if it does. The error is an [errors.ErrUnsupported] if the kernel has
+	// been asked.
 	Ready() error
 	// Flushed reports whether the kernel has lost the rules by which it forwards Services' traffic to pods.
 	Flushed() bool
@@ -85,15 +86,15 @@ func (s *steeringPart) returned() *steering.Returned {
 }
 
 // updateHold updates until when this node announces nothing by BGP. Routers send a new node packets of connections that other nodes serve. It
-// would reset these connections if it did not know all other nodes yet.
-func (s *steeringPart) updateHold(c *changes) {
-	if !s.steers && c.joined && s.ready() == nil {
+// would reset these connections if it did not know all other nodes yet. A node that serves Services and cannot steer has nothing to wait for.
+func (s *steeringPart) updateHold(now time.Time, joined, proven bool) {
+	if !s.steers && joined && s.ready() == nil {
 		s.steers = true
-		if knows := c.now.Add(steering.Settling); knows.Before(s.holdBack) {
+		if knows := now.Add(steering.Settling); knows.Before(s.holdBack) {
 			s.holdBack = knows
 		}
 	}
-	if !c.now.Before(s.holdBack) {
+	if !s.holdBack.IsZero() && (!now.Before(s.holdBack) || proven && errors.Is(s.ready(), errors.ErrUnsupported)) {
 		s.holdBack = time.Time{}
 	}
 }

@@ -60,6 +60,30 @@ func TestRoutesWaitUntilTheNodeSteers(t *testing.T) {
 	}
 }
 
+func TestRollingUpdateWaitsForRoutes(t *testing.T) {
+	for _, c := range []struct {
+		story    string
+		notReady error
+		waits    bool
+	}{
+		{"the container has not answered yet", errors.New("it is starting"), true},
+		{"the node has just begun to steer", nil, true},
+		{"eBPF replaces kube-proxy", errors.ErrUnsupported, false},
+	} {
+		routers := &fakeBGP{}
+		l := speakingLoop(t, routers, false)
+		l.ring.(*fakeRing).ready = nil
+		l.SteerBy(&fakeSteering{notReady: c.notReady})
+		if l.step(); (l.Ready() != nil) != c.waits || (len(routers.peers) == 0) != c.waits {
+			t.Errorf("%s: %v receive routes, and the speaker is not ready because of: %v", c.story, routers.peers, l.Ready())
+		}
+		l.steering.holdBack = time.Now()
+		if l.step(); l.Ready() != nil {
+			t.Errorf("%s: after the wait, %v", c.story, l.Ready())
+		}
+	}
+}
+
 func TestLingeringConnectionsAreReportedInTheRing(t *testing.T) {
 	l, s := speakingLoop(t, &fakeBGP{}, false), &fakeSteering{}
 	l.SteerBy(s)

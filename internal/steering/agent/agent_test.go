@@ -197,7 +197,10 @@ func TestClientAndServer(t *testing.T) {
 	eventually(t, "the Table is applied again after Renew has failed", func() bool { _, n := k.last(); return n > 5 })
 	table.Nodes = append(table.Nodes, "n4")
 	c.Steer(table)
-	eventually(t, "Ready returns the kernel's error", func() bool { err := c.Ready(); return err != nil && strings.Contains(err.Error(), "no such module") })
+	eventually(t, "Ready returns the kernel's error", func() bool {
+		err := c.Ready()
+		return errors.Is(err, errors.ErrUnsupported) && strings.Contains(err.Error(), "no such module")
+	})
 }
 
 // A speaker and its server are stopped at the same time, and the speaker still hands over its addresses.

@@ -59,7 +59,13 @@ type status struct {
 	returned    *steering.Returned
 }
 
-var errOff = errors.New("its container runs with --steer-connections=false")
+// refusal is the server's reason not to steer. Unlike a server that has not answered yet, it is an [errors.ErrUnsupported].
+type refusal string
+
+func (r refusal) Error() string        { return string(r) }
+func (r refusal) Is(target error) bool { return target == errors.ErrUnsupported }
+
+const errOff = refusal("its container runs with --steer-connections=false")
 
 // NewClient returns a Client for the socket at a path.
 func NewClient(path string, logger log.Logger, reg prometheus.Registerer) *Client {
@@ -231,7 +237,7 @@ func (c *Client) sendRequests(ctx context.Context) error {
 				case answer.Off:
 					s.notReady = errOff
 				case answer.Error != "":
-					s.notReady, s.connections = errors.New(answer.Error), -1
+					s.notReady, s.connections = refusal(answer.Error), -1
 				}
 				if r.Table == nil {
 					s.portsFull, s.blocked = portsFull(answer.PortUse), answer.Packets.Blocked
