@@ -25,7 +25,7 @@ import (
 const most = time.Minute
 
 func TestTheManifestServesWithinAMinute(t *testing.T) {
-	manifest := filepath.Join(root, "manifests", "herald.yaml")
+	manifest := defaultManifest()
 	without(t)
 	t.Cleanup(func() {
 		begin(t).kubectl("delete", "--ignore-not-found", "--wait", "-f", manifest)

@@ -154,7 +154,7 @@ func TestNothingIsLostBetweenBuilds(t *testing.T) {
 	for _, commit := range parts.EarlierBuilds {
 		earlier := build(t, commit)
 		t.Run(commit[:7]+" with objects", func(t *testing.T) {
-			nothingIsLost(t, commit, earlier.Manifest, filepath.Join(root, "manifests", "herald.yaml"), configureObjects, "Allocated", "Announced")
+			nothingIsLost(t, commit, earlier.Manifest, defaultManifest(), configureObjects, "Allocated", "Announced")
 		})
 		t.Run(commit[:7]+" with a ConfigMap", func(t *testing.T) { // speakers report only in objects
 			nothingIsLost(t, commit, earlier.ConfigMap, filepath.Join(root, "manifests", "herald-configmap.yaml"), configureConfigMap, "Allocated")

@@ -8,6 +8,8 @@ package lifecycle
 import (
 	"context"
 	"flag"
+	"path/filepath"
+	"sync"
 	"testing"
 
 	"k8s.io/client-go/kubernetes"
@@ -30,6 +32,11 @@ var (
 	kube    kubernetes.Interface
 	root    string // of the checkout
 )
+
+func defaultManifest() string { return filepath.Join(root, "manifests", "herald.yaml") }
+
+// buildHeraldctl builds heraldctl once for all tests, and returns its path.
+var buildHeraldctl = sync.OnceValues(func() (string, error) { return suite.Program(context.Background(), "./heraldctl") })
 
 func TestMain(m *testing.M) {
 	install.Main(m, install.SuiteOptions{Name: "life", Existing: existing, Lab: options, Prepare: func(ctx context.Context, s *install.Suite) error {

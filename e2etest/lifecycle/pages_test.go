@@ -23,7 +23,7 @@ type reader struct{ checkout, path string }
 
 func newReader(t *testing.T) reader {
 	t.Helper()
-	heraldctl, err := suite.Program(t.Context(), "./heraldctl")
+	heraldctl, err := buildHeraldctl()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,27 +133,13 @@ func externalAddresses(t *testing.T) (out []string) {
 func TestSteeringLeavesNothingOnNodes(t *testing.T) {
 	without(t)
 	t.Cleanup(func() {
-		begin(t).kubectl("delete", "--ignore-not-found", "-f", filepath.Join(root, "manifests", "herald.yaml"))
+		begin(t).kubectl("delete", "--ignore-not-found", "-f", defaultManifest())
 		without(t)
 	})
 	r, s := newReader(t), begin(t)
-	tables := func(ctx context.Context) (all string, err error) {
-		for _, n := range cluster.Nodes() {
-			out, err := cluster.Command(ctx, n, "nft", "list", "tables").CombinedOutput()
-			if err != nil {
-				return "", fmt.Errorf("%w: %s", err, out)
-			}
-			for line := range strings.Lines(string(out)) {
-				if strings.Contains(line, " herald") {
-					all += n + ": " + line
-				}
-			}
-		}
-		return all, nil
-	}
 	install := func() {
 		t.Helper()
-		s.kubectl("apply", "--server-side", "-f", filepath.Join(root, "manifests", "herald.yaml"))
+		s.kubectl("apply", "--server-side", "-f", defaultManifest())
 		s.configure()
 		service := filepath.Join(t.TempDir(), "web.yaml")
 		web := app.Service{Name: "web", Selects: "testapp", Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": "lan"}}
@@ -164,7 +150,7 @@ func TestSteeringLeavesNothingOnNodes(t *testing.T) {
 		s.kubectl("apply", "-f", service)
 		s.addresses("web")
 		s.wait(func(ctx context.Context) error {
-			all, err := tables(ctx)
+			all, err := heraldTables(ctx)
 			if err == nil && strings.Count(all, "\n") < 3*len(cluster.Nodes()) {
 				err = fmt.Errorf("steering has only the tables %q", all)
 			}
@@ -172,7 +158,7 @@ func TestSteeringLeavesNothingOnNodes(t *testing.T) {
 		})
 	}
 	gone := func(ctx context.Context) error {
-		all, err := tables(ctx)
+		all, err := heraldTables(ctx)
 		if err == nil && all != "" {
 			err = errors.New("nodes have the tables " + all)
 		}
@@ -213,7 +199,7 @@ func TestRangesAreRemovedAfterTheWayBack(t *testing.T) {
 	earlier := build(t, commit)
 	without(t)
 	t.Cleanup(func() {
-		begin(t).kubectl("delete", "--ignore-not-found", "-f", filepath.Join(root, "manifests", "herald.yaml"))
+		begin(t).kubectl("delete", "--ignore-not-found", "-f", defaultManifest())
 		without(t)
 	})
 	s := begin(t)
@@ -234,7 +220,7 @@ func TestRangesAreRemovedAfterTheWayBack(t *testing.T) {
 		}
 	}
 	apply := []string{"apply", "--server-side"}
-	s.kubectl("apply", "--server-side", "-f", filepath.Join(root, "manifests", "herald.yaml"))
+	s.kubectl("apply", "--server-side", "-f", defaultManifest())
 	write(apply, "198.51.100.0/28")
 	write(apply, "198.51.100.16/28")
 	s.kubectl("apply", "--server-side", "--force-conflicts", "-f", earlier.Manifest)
@@ -242,7 +228,7 @@ func TestRangesAreRemovedAfterTheWayBack(t *testing.T) {
 	has("198.51.100.32/28")
 	write([]string{"replace"}, "198.51.100.48/28")
 	has("198.51.100.48/28")
-	s.kubectl("apply", "--server-side", "--force-conflicts", "-f", filepath.Join(root, "manifests", "herald.yaml"))
+	s.kubectl("apply", "--server-side", "--force-conflicts", "-f", defaultManifest())
 	write(append(apply, "--force-conflicts"), "198.51.100.64/28")
 	has("198.51.100.64/28")
 }

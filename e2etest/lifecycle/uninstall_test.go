@@ -23,9 +23,9 @@ import (
 // Whatever goes first, after heraldctl cleanup the cluster is as it was before Herald came. Services of type LoadBalancer
 // have been there before and stay.
 func TestUninstallingInAnyOrderLeavesNothing(t *testing.T) {
-	manifest := filepath.Join(root, "manifests", "herald.yaml")
+	manifest := defaultManifest()
 	without(t)
-	program, err := suite.Program(t.Context(), "./heraldctl")
+	program, err := buildHeraldctl()
 	if err != nil {
 		t.Fatal(err)
 	}

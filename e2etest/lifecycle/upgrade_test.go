@@ -59,7 +59,7 @@ func TestUpgradeAndDowngradeAreNotNoticed(t *testing.T) {
 
 func notNoticed(t *testing.T, commit string) {
 	earlier := build(t, commit)
-	manifest := filepath.Join(root, "manifests", "herald.yaml")
+	manifest := defaultManifest()
 	without(t)
 	t.Cleanup(func() {
 		begin(t).kubectl("delete", "--ignore-not-found", "-f", manifest)
