@@ -121,18 +121,16 @@ func haveRules(addrs []netip.Addr) error {
 	return nil
 }
 
-// nodesWithPods returns the nodes that run the test application.
-func nodesWithPods(t *testing.T) (out []string) {
+// nodesWithPods returns the nodes that run the test application, in the lab's order.
+func nodesWithPods(t *testing.T) []string {
 	t.Helper()
 	pods, err := kube.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{LabelSelector: "app=testapp"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range pods.Items {
-		out = append(out, p.Spec.NodeName)
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	return slices.DeleteFunc(cluster.Nodes(), func(node string) bool {
+		return !slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.Spec.NodeName == node })
+	})
 }
 
 // hold holds a number of connections to each address.
