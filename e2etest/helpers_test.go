@@ -25,7 +25,7 @@ import (
 // within calls f until it returns nil. After d, the test fails with the last error of f.
 func within(t *testing.T, d time.Duration, f func(ctx context.Context) error) {
 	t.Helper()
-	if nodes > 30 { // on a single machine, they are slow
+	if nodes > manyNodes { // on a single machine, they are slow
 		d *= 5
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), d) // t.Context ends before the cleanup

@@ -26,6 +26,9 @@ import (
 // nodes is the number of nodes of the cluster. Most tests need the default.
 var nodes = install.SuiteNodes
 
+// manyNodes is how many nodes two cores run without delays of seconds.
+const manyNodes = 30
+
 // The cluster of this run. It has Herald, a pool of LAN addresses and three pods of the test application.
 var (
 	suite   *install.Suite
@@ -95,8 +98,11 @@ func TestMain(m *testing.M) {
 // speakerEnv returns the environment variables of speakers in a larger cluster. Fast detection would take pauses of a machine with that many of them for
 // deaths.
 func speakerEnv() []string {
-	if nodes <= install.SuiteNodes {
+	switch {
+	case nodes <= install.SuiteNodes:
 		return nil
+	case nodes > manyNodes:
+		return []string{"HERALD_FAILURE_DETECTION=wan", "GOGC=200"}
 	}
 	return []string{"HERALD_FAILURE_DETECTION=default", "GOGC=200"}
 }

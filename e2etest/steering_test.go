@@ -137,8 +137,8 @@ func nodesWithPods(t *testing.T) []string {
 func (s steeringSetup) hold(t *testing.T, count int) (held []*probe.Holder) {
 	t.Helper()
 	echo := 200 * time.Millisecond
-	if nodes > 30 { // one machine passes the packets through all of them
-		echo = time.Second
+	if nodes > manyNodes { // one machine passes the packets through all of them
+		echo = 2 * time.Second
 	}
 	for i, a := range slices.Concat(s.lan, s.routed) {
 		from := "client"
