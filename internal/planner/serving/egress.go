@@ -207,7 +207,7 @@ func (s *Planner) unreturned(addr netip.Addr, links []steering.Link, now time.Ti
 		k := s.kernels[node]
 		connected := slices.ContainsFunc(links, func(l steering.Link) bool {
 			return slices.ContainsFunc(l.Peers, func(p steering.Peer) bool {
-				return p.Node == node && (p.HasIPv4 && addr.Is4() || p.HasIPv6 && addr.Is6())
+				return p.Node == node && p.Has(addr)
 			})
 		})
 		switch {
@@ -229,6 +229,9 @@ func (s *Planner) best(addr netip.Addr, may func(node string) bool) (out []elect
 			continue
 		}
 		c := s.cluster.Server(addr, name)
+		if !s.kernels[name].restart.IsZero() { // its new speaker has no BGP session at first
+			c.Reachable = c.Reachable || s.cluster.HasPeer(name)
+		}
 		if c.Unfit() != election.Fit {
 			continue
 		}

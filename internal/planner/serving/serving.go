@@ -111,6 +111,8 @@ type kernel struct {
 	steers bool      // as the member reports
 	did    bool      // it does not steer, and did before
 	since  time.Time // when steers changed; the zero time for always
+	// restart is when the member last stopped reporting that it steers, for restartTime; else the zero time.
+	restart time.Time
 }
 
 // goesOn reports whether a kernel still steers although its speaker no longer reports it.
@@ -123,6 +125,7 @@ func (s *Planner) updateKernels(now time.Time, soon func(time.Time)) (settled ma
 	settled, steers = map[string]bool{}, map[string]time.Duration{}
 	for name, m := range s.cluster.Members {
 		k := s.updateKernel(m, now)
+		soon(k.restart.Add(restartTime))
 		if !k.steers {
 			settled[name] = k.goesOn(now)
 			if len(m.Health.Interfaces) > 0 && now.Sub(k.since) >= steering.Lasting {
@@ -142,10 +145,14 @@ func (s *Planner) updateKernels(now time.Time, soon func(time.Time)) (settled ma
 
 func (s *Planner) updateKernel(m network.Member, now time.Time) kernel {
 	before, known := s.kernels[m.Node]
+	if now.Sub(before.restart) >= restartTime {
+		before.restart = time.Time{}
+	}
 	if known && before.steers == m.Health.Steers {
+		s.kernels[m.Node] = before
 		return before
 	}
-	k := kernel{steers: m.Health.Steers}
+	k := kernel{steers: m.Health.Steers, restart: before.restart}
 	switch justStarted := now.Sub(s.started) < cluster.PartingTime; {
 	case !known && justStarted: // the member was there before this speaker, which may itself have been restarted
 		if !k.steers {
@@ -155,6 +162,9 @@ func (s *Planner) updateKernel(m network.Member, now time.Time) kernel {
 		k.did, k.since = steering.Settled(now.Sub(before.since)), now
 	case k.steers && !before.goesOn(now):
 		k.since = now
+	}
+	if k.did {
+		k.restart = now
 	}
 	s.kernels[m.Node] = k
 	return k

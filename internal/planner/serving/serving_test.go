@@ -132,6 +132,33 @@ func TestServingNodes(t *testing.T) {
 	}
 }
 
+// Moving its share for a moment would move UDP flows, and change the rules of all nodes twice.
+func TestRestartingSpeakerKeepsItsShareUntilItHasABGPSession(t *testing.T) {
+	p, n1, n2, n3 := threeNodes(t)
+	p.SetConfig(plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}", "BGPAdvertisement all {distribution: AllNodes}",
+		"BGPPeer router {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512, gracefulRestart: {restartTime: 60s}}"))
+	p.SetService(shop, anywhere(vip))
+	n1.Health.Steers, n2.Health.Steers = true, true
+	now := epoch
+	for _, step := range []struct {
+		story                 string
+		after                 time.Duration
+		away, steers, unheard bool
+		want                  string
+	}{
+		{"all have sessions", 0, false, true, false, "n1:0 n2:0 n3:0 "},
+		{"the speaker of n3 restarts", time.Minute, true, false, false, "n1:0 n2:0 n3:0 "},
+		{"the new one connects to the router", 2 * time.Second, false, true, true, "n1:0 n2:0 n3:0 "},
+		{"it does not succeed", restartTime, false, true, true, "n1:0 n2:0 "},
+	} {
+		n3.Away, n3.Health.Steers, n3.Health.Unheard, now = step.away, step.steers, step.unheard, now.Add(step.after)
+		p.SetMembers([]network.Member{n1, n2, n3})
+		if table, _ := p.Update(now); servedBy(table, vipAddr) != step.want {
+			t.Errorf("%s: served by %q, want %q", step.story, servedBy(table, vipAddr), step.want)
+		}
+	}
+}
+
 // If all nodes serve an address, the order of a bucket's nodes tells better who knows its connections.
 func TestFormerOwnerIsAskedForConnections(t *testing.T) {
 	p, n1, n2, n3 := threeNodes(t)
