@@ -200,8 +200,9 @@ kubeadm: images-host ## test the page about the control plane with kubeadm (root
 
 # On clusters as people have them. CI has one with flannel by VXLAN and kube-proxy in mode iptables.
 plugins: images-host ## test Herald on network plugins, and on the oldest version of Kubernetes (root; builds them)
-	for on in "flannel -proxy-mode nftables" "flannel -proxy-mode iptables" "flannel-host-gw -proxy-mode nftables" "kube-router -proxy-mode iptables" "cilium-kube-proxy -proxy-mode iptables" cilium; do \
-		$(GO) test -count=1 -timeout 60m -run '^TestSteeringKeepsConnections$$|^TestProtocols$$|^TestBGP$$|^TestAddressesOfDeadNodeMoveOnce$$' -v ./e2etest -network $$on || exit; done
+	for on in "flannel -proxy-mode nftables" "flannel -proxy-mode iptables" "flannel-host-gw -proxy-mode nftables" "kube-router -proxy-mode nftables" "kube-router -proxy-mode iptables" "cilium-kube-proxy -proxy-mode iptables" cilium; do \
+		$(GO) test -count=1 -timeout 60m -run '^TestSteeringKeepsConnections$$|^TestProtocols$$|^TestBGP$$|^TestAddressesOfDeadNodeMoveOnce$$' -v ./e2etest -network $$on && \
+		$(GO) test -count=1 -timeout 60m -run '^TestNothingPlanned|^TestSteeringRests' -v ./e2etest/lifecycle -network $$on || exit; done
 	$(GO) test -count=1 -timeout 60m -run '^TestTheManifest|^TestUpgrade|^TestNothingIsLost' -v ./e2etest/lifecycle -kubernetes 1.32
 
 .PHONY: test-long
