@@ -164,9 +164,9 @@ func (s search) inTurnTo(node string, position byte) string {
 	return s.pass(node, ttl, position)
 }
 
-// pass returns the chain that passes packets to a node, and adds it if necessary. The packets have a mark, or if that is 0, a TTL that tells the same.
-func (s search) pass(node string, ttl, marked byte) string {
-	name := "ask-" + strconv.Itoa(int(ttl)) + "." + strconv.Itoa(int(marked)) + "-" + short(node)
+// pass returns the chain that passes packets to a node, and adds it if necessary. They are marked with a position, or if that is 0, have the TTL.
+func (s search) pass(node string, ttl, position byte) string {
+	name := "ask-" + strconv.Itoa(int(ttl)) + "." + strconv.Itoa(int(position)) + "-" + short(node)
 	if s.chains[key(s.table, name)] != nil {
 		return name
 	}
@@ -181,11 +181,11 @@ func (s search) pass(node string, ttl, marked byte) string {
 			return slices.Concat(exprs{s.count(s.table, node)}, s.setTTL(ttl+1), setPriority(h.way), s.kernel.copies.toLoopback(s.family, s.devices[loopback]),
 				exprs{verdict(expr.VerdictDrop, "")})
 		}
-		if marked != 0 {
-			rules = append(rules, slices.Concat(cameBy, mark(marked), send(sentTTL)))
+		if position != 0 {
+			rules = append(rules, slices.Concat(cameBy, mark(position), send(sentTTL)))
 		}
 		// If the kernel writes no marks, a node that reads them would begin the search again. The last one usually has no rules at all.
-		if marked == 0 || marked == steering.LastHop {
+		if position == 0 || position == steering.LastHop {
 			rules = append(rules, slices.Concat(cameBy, send(ttl)))
 		}
 		text = slices.Concat(text, native(h.way), native(uint32(h.device)))
