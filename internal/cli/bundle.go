@@ -123,7 +123,7 @@ func (a *app) collect(ctx context.Context) ([]entry, error) {
 	return files, nil
 }
 
-// logs returns the logs of Herald's container in a pod, and of its previous instance.
+// logs returns the logs of Herald's containers in a pod, and of their previous instances.
 func logs(ctx context.Context, client *apiClient, p corev1.Pod) []entry {
 	var out []entry
 	for _, c := range p.Status.ContainerStatuses {
@@ -199,7 +199,9 @@ func redact(tree any) {
 }
 
 // ownContainer reports whether a container of Herald's pods has this name in the manifests. Others were added, for example by a service mesh.
-func ownContainer(name any) bool { return name == "controller" || name == "speaker" }
+func ownContainer(name any) bool {
+	return name == "controller" || name == "speaker" || name == "steering"
+}
 
 // redactContainer keeps Herald's settings. Of other programs, also those that start Herald, it keeps only what cannot contain a password.
 func redactContainer(c map[string]any) {
