@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/network"
@@ -229,7 +230,7 @@ func waysOf(entries []string) (out []way) {
 	slices.Sort(interfaces)
 	for _, index := range slices.Compact(interfaces) {
 		i, err := net.InterfaceByIndex(index)
-		if err != nil || !network.MACFrom(i.HardwareAddr).IsUnicast() { // tunnels have no routers with MAC addresses
+		if err != nil || !network.MACFrom(i.HardwareAddr).IsUnicast() || isPort(index) { // tunnels have no routers with MAC addresses
 			continue
 		}
 		w := way{name: i.Name, index: i.Index, mac: network.MACFrom(i.HardwareAddr)}
@@ -243,4 +244,14 @@ func waysOf(entries []string) (out []way) {
 		out = append(out, w)
 	}
 	return out
+}
+
+// isPort reports whether an interface has become the port of a bridge or a bond. Its packets are those of that interface then.
+func isPort(index int) bool {
+	link, err := netlink.LinkByIndex(index)
+	if err != nil || link.Attrs().MasterIndex == 0 {
+		return false
+	}
+	master, err := netlink.LinkByIndex(link.Attrs().MasterIndex)
+	return err == nil && master.Type() != "vrf"
 }

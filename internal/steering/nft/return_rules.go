@@ -110,9 +110,10 @@ func change(operation uint32, s *nftables.Set, value uint32, timeout time.Durati
 
 const opAdd, opDelete = unix.NFT_DYNSET_OP_ADD, 2 // NFT_DYNSET_OP_DELETE
 
-// passedOn continues a rule for packets of a connection for which the nodes search, see lookup.
-func passedOn() exprs {
-	return exprs{meta(expr.MetaKeyL4PROTO), equal(unix.IPPROTO_TCP), load(expr.PayloadBaseTransportHeader, tcpReserved, 1, r1), masked(markMask), notEqual(0)}
+// passedOn returns rules that continue only for packets of a connection for which the nodes search, see lookup. Earlier versions mark them.
+func (f family) passedOn(then ...exprs) []exprs {
+	isTCP := exprs{meta(expr.MetaKeyL4PROTO), equal(unix.IPPROTO_TCP)}
+	return []exprs{slices.Concat(isTCP, f.ttlIs(expr.CmpOpLt, sentTTL), slices.Concat(then...)), slices.Concat(isTCP, marked(), slices.Concat(then...))}
 }
 
 func withFlag(flag byte) exprs {
@@ -138,15 +139,15 @@ func (h hops) learn(all []hops) []exprs {
 	rules := []exprs{{load(expr.PayloadBaseLLHeader, etherSource, 6, r1), lacks(alive, r1), change(opAdd, alive, 0, aliveFor)}}
 	for _, other := range all {
 		// This node may have received the packet from a client before. If other nodes then replaced the hop, answers would go in a circle.
-		rules = append(rules, slices.Concat(passedOn(), h.request(true), exprs{find(other.known, r1, h.at()), done}))
+		rules = append(rules, h.passedOn(h.request(true), exprs{find(other.known, r1, h.at()), done})...)
 	}
 	rules = append(rules,
 		append(h.request(true), find(h.fresh, r1, 0), done),
 		append(h.request(false), find(h.fresh, r1, 0), done),
 		remember(true, hopFor),
 		remember(false, newFor),
-		append(withFlag(flagSYN), remember(true, newFor)...),
-		append(passedOn(), done))
+		append(withFlag(flagSYN), remember(true, newFor)...))
+	rules = append(rules, h.passedOn(exprs{done})...)
 	for _, subnet := range h.subnets { // these clients are no routers
 		if h.has(subnet.Addr()) {
 			rules = append(rules, exprs{h.loadSource(), masked(maskOf(subnet)...), equal(subnet.Masked().Addr().AsSlice()...), done})

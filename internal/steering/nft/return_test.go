@@ -271,3 +271,12 @@ func TestAnswersOfOtherNodesLeaveByTheWayRequestsCame(t *testing.T) {
 	}
 	speak("the entry node is dead")
 }
+
+// The speaker still names an interface that has become the port of a bridge. Answers would go back and forth between the two.
+func TestPortOfABridgeIsNoWay(t *testing.T) {
+	c := newTwoNetworks(t)
+	c.run("n1", "ip link add br0 type bridge; ip link set eth0 master br0")
+	if c.apply("n1"); len(c.returns["n1"].Interfaces()) > 0 {
+		t.Errorf("answers leave by %v, want no rules", c.returns["n1"].Interfaces())
+	}
+}
