@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -33,12 +34,13 @@ func leader(ctx context.Context) (identity string, pod *corev1.Pod, err error) {
 	return identity, pod, err
 }
 
-// processOf returns the process ID of a pod's only container on this machine.
+// processOf returns the process ID of a pod's first container on this machine.
 func processOf(pod *corev1.Pod) (pid int, err error) {
-	if len(pod.Status.ContainerStatuses) != 1 {
-		return 0, fmt.Errorf("pod %s has %d containers, want one", pod.Name, len(pod.Status.ContainerStatuses))
+	first := slices.IndexFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name == pod.Spec.Containers[0].Name })
+	if first < 0 {
+		return 0, fmt.Errorf("pod %s has no status of its first container", pod.Name)
 	}
-	c := pod.Status.ContainerStatuses[0]
+	c := pod.Status.ContainerStatuses[first]
 	_, id, _ := strings.Cut(c.ContainerID, "://")
 	files, err := filepath.Glob("/proc/[0-9]*/cgroup")
 	for _, file := range files {
