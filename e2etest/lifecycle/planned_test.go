@@ -75,7 +75,7 @@ func (s *transcript) holdWith(manifest, tag string) (c clients) {
 	s.settled(tag)
 	for host, addrs := range map[string][]netip.Addr{lab.Client: c.lan, lab.Remote: routed} {
 		for _, a := range addrs {
-			if host == lab.Remote {
+			if host == lab.Remote && a.Is4() {
 				s.routed(a)
 			}
 			var h *probe.Holder
