@@ -165,8 +165,6 @@ func TestTheChartRendersWhatKustomizeDoes(t *testing.T) {
 		{"as it comes", "", "."},
 		{"its configuration in a ConfigMap", "configSource: configmap", "configmap"},
 		{"without BGP", "bgp: {enabled: false}", "layer2"},
-		{"without steering", "steering: {enabled: false}", "without-steering"},
-		{"with answers that leave by the way of the requests, and no steering", "{steering: {enabled: false}, returnPath: {enabled: true}}", "return-path"},
 		{"that only observes", "observe: true", "observe"},
 		{"with passive peers", "bgp: {passive: true}", "bgp"},
 		{"with guarded metrics", "metrics: {auth: token}", "metrics-auth"},

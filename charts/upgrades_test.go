@@ -16,7 +16,7 @@ func TestAnUpgradeCanReuseTheValuesOfEarlierCharts(t *testing.T) {
 	if err != nil || len(earlier) == 0 {
 		t.Fatal(earlier, err)
 	}
-	for _, values := range []string{"steering: {enabled: true}", "{steering: {enabled: false}, monitoring: {podMonitor: true}, networkPolicy: {enabled: true}}"} {
+	for _, values := range []string{"", "{steering: {enabled: true}, monitoring: {podMonitor: true}, networkPolicy: {enabled: true}}"} {
 		want := rendered(t, values)
 		for _, file := range earlier {
 			got := objects(t, []byte(renderWith(t, file, values)))

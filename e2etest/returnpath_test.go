@@ -23,7 +23,7 @@ func TestClientsBehindASecondRouterReachServices(t *testing.T) {
 	}
 	own := install.Own(t, root, "e2e-return", lab.Options{Light: true, Gateway: true, Nodes: 2})
 	l, kube := own.Lab, own.Kube
-	if err := install.Herald(t.Context(), l, kube, root); err != nil {
+	if err := install.Manifest(t.Context(), l, kube, manifest(t, "herald-steering.yaml")); err != nil {
 		t.Fatal(err)
 	}
 	advertise := func(path v1beta1.ReturnPath) {

@@ -33,7 +33,7 @@ func TestSteeringWithRandomFaults(t *testing.T) {
 	if *steeringFaults == 0 {
 		t.Skip("takes minutes: set the duration with -steering-faults")
 	}
-	needsKubeProxy(t)
+	installSteering(t)
 	s := newSteeringSetup(t, v1beta1.DistributionAllNodes, local)
 	nodes, err := kube.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
 	if err != nil {

@@ -35,12 +35,24 @@ type steeringSetup struct {
 	ctl    heraldctlFunc
 }
 
-// needsKubeProxy skips a test of steering where Cilium replaces kube-proxy.
-func needsKubeProxy(t *testing.T) {
+// installSteering installs Herald with steering, and without it again at the end of the test.
+func installSteering(t *testing.T) {
 	t.Helper()
 	if options.Network == lab.Cilium {
 		t.Skip("needs kube-proxy, which Cilium replaces on this cluster")
 	}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+		defer cancel()
+		if err := install.Herald(ctx, cluster, kube, root); err != nil {
+			t.Error(err)
+		}
+		waitForGossip(t)
+	})
+	if err := install.Manifest(t.Context(), cluster, kube, manifest(t, "herald-steering.yaml"), speakerEnv()...); err != nil {
+		t.Fatal(err)
+	}
+	waitForGossip(t)
 }
 
 // newSteeringSetup creates the Services. Their connections are served by the nodes of a distribution.
@@ -196,7 +208,7 @@ var plannedChanges = []plannedChange{
 // With steering, every node serves a part of the connections, and planned changes break none of them, nor those that pods open with the address of
 // their Service.
 func TestSteeringKeepsConnections(t *testing.T) {
-	needsKubeProxy(t)
+	installSteering(t)
 	s := newSteeringSetup(t, v1beta1.DistributionAllNodes, local)
 	within(t, 20*time.Second, func(ctx context.Context) error {
 		c := probe.Connect(ctx, probe.ConnectConfig{Dial: cluster.Dialer("client"), Address: hostPort(s.lan[0], 80)})
@@ -345,21 +357,9 @@ func TestConnectionsWithAndWithoutSteering(t *testing.T) {
 			t.Logf("%s, %s: %d of %d broke", d, what, n, of)
 		}
 	}
-	t.Run("with steering", func(t *testing.T) { count(t, v1beta1.DistributionAllNodes, *steeringRounds) })
-	t.Run("without steering", func(t *testing.T) { // all connections break
-		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-			defer cancel()
-			if err := install.Herald(ctx, cluster, kube, root); err != nil {
-				t.Error(err)
-			}
-			waitForGossip(t)
-		})
-		off := bytes.ReplaceAll(manifest(t, "herald.yaml"), []byte("value: /run/herald/steering.sock\n"), []byte("value: \"\"\n"))
-		if err := install.Manifest(t.Context(), cluster, kube, off); err != nil {
-			t.Fatal(err)
-		}
-		waitForGossip(t)
-		count(t, v1beta1.DistributionEntryNode, min(*steeringRounds, 3))
+	t.Run("without steering", func(t *testing.T) { count(t, v1beta1.DistributionEntryNode, min(*steeringRounds, 3)) }) // all connections break
+	t.Run("with steering", func(t *testing.T) {
+		installSteering(t)
+		count(t, v1beta1.DistributionAllNodes, *steeringRounds)
 	})
 }

@@ -3835,8 +3835,6 @@ spec:
               fieldPath: spec.nodeName
         - name: HERALD_METRICS_BIND
           value: :7481
-        - name: HERALD_STEERING_SOCKET
-          value: /run/herald/steering.sock
         - name: HERALD_BGP
           value: "false"
         image: localhost/herald-speaker:dev
@@ -3878,36 +3876,6 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
-        volumeMounts:
-        - mountPath: /run/herald
-          name: steering
-      - args:
-        - steer
-        image: localhost/herald-speaker:dev
-        imagePullPolicy: IfNotPresent
-        name: steering
-        resources:
-          limits:
-            memory: 256Mi
-          requests:
-            cpu: 10m
-            memory: 32Mi
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            add:
-            - NET_ADMIN
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
-          runAsGroup: 0
-        volumeMounts:
-        - mountPath: /run/herald
-          name: steering
-        - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
-          name: steering
-          readOnly: true
-          subPath: no-token
       hostNetwork: true
       nodeSelector:
         kubernetes.io/os: linux
@@ -3925,11 +3893,6 @@ spec:
         operator: Exists
       - effect: NoExecute
         operator: Exists
-      volumes:
-      - emptyDir:
-          medium: Memory
-          sizeLimit: 1Mi
-        name: steering
   updateStrategy:
     rollingUpdate:
       maxUnavailable: 1

@@ -36,15 +36,15 @@ bgp:
   passive: false
 
 steering:
-  # Keep connections when addresses move, and distribute them to all nodes where advertisements have `distribution: AllNodes`. The speakers' pods have a container with the capability NET_ADMIN for this.
-  enabled: true
+  # Distribute the connections to addresses to all nodes, where advertisements have `distribution: AllNodes`, and keep connections when addresses move. This adds a container with the capability NET_ADMIN to the speakers.
+  enabled: false
   # Resource requests and limits of the container.
   resources:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {memory: 256Mi}
 
 returnPath:
-  # On nodes with several networks, send answers back by the interface and the router by which the requests came. `steering.enabled` includes this. On its own, it adds the same container with the resources of `steering`, which then does nothing else.
+  # On nodes with several networks, send answers back by the interface and the router by which the requests came. `steering.enabled` includes this. On its own, it adds the same container, with the resources of `steering`.
   enabled: false
 
 crds:

@@ -10,8 +10,6 @@ resources:
 - ../controller
 - ../speaker
 - rbac.yaml
-components:
-- ../steering-container
 patches:
 - target: {kind: Deployment, name: herald-controller}
   patch: |

@@ -1,8 +1,8 @@
-# Herald whose steering container only sends answers back by the way that the requests came. See docs/return-path.md.
+# Herald with a container that sends answers back by the way that the requests came, without steering. See docs/return-path.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
-- ../default
+- ../steering
 patches:
 - target: {kind: DaemonSet, name: herald-speaker}
   patch: |

@@ -35,6 +35,8 @@ var (
 
 func defaultManifest() string { return filepath.Join(root, "manifests", "herald.yaml") }
 
+func steeringManifest() string { return filepath.Join(root, "manifests", "herald-steering.yaml") }
+
 // buildHeraldctl builds heraldctl once for all tests, and returns its path.
 var buildHeraldctl = sync.OnceValues(func() (string, error) { return suite.Program(context.Background(), "./heraldctl") })
 

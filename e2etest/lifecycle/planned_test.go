@@ -17,7 +17,7 @@ import (
 	"heraldlb.io/herald/e2etest/probe"
 )
 
-// With the default manifest and no settings, connections survive all that an administrator plans. This includes those that were opened before an
+// With the steering container and no settings, connections survive all that an administrator plans. This includes those that were opened before an
 // upgrade added the steering container.
 func TestNothingPlannedBreaksAConnection(t *testing.T) {
 	if options.Network == lab.Cilium {
@@ -25,26 +25,26 @@ func TestNothingPlannedBreaksAConnection(t *testing.T) {
 	}
 	t.Run("on a new cluster", func(t *testing.T) {
 		s := begin(t)
-		s.planChanges(s.holdWith(defaultManifest(), "dev"))
+		s.planChanges(s.holdWith(steeringManifest(), "dev"))
 	})
 	t.Run("after an upgrade", func(t *testing.T) {
 		earlier := build(t, parts.EarlierBuilds[len(parts.EarlierBuilds)-1])
 		s := begin(t)
 		c := s.holdWith(earlier.Manifest, parts.ImageTag)
-		s.kubectl("apply", "--server-side", "-f", defaultManifest())
+		s.kubectl("apply", "--server-side", "-f", steeringManifest())
 		s.settled("dev")
 		s.survived("the upgrade", c)
 		s.planChanges(c)
 	})
 }
 
-// Where Cilium replaces kube-proxy, the steering container of the default manifest rests.
+// Where Cilium replaces kube-proxy, the steering container rests.
 func TestSteeringRestsWithoutKubeProxy(t *testing.T) {
 	if options.Network != lab.Cilium {
 		t.Skip("needs -network cilium")
 	}
 	s := begin(t)
-	s.survived("the installation", s.holdWith(defaultManifest(), "dev"))
+	s.survived("the installation", s.holdWith(steeringManifest(), "dev"))
 	s.heraldctl("status") // both fail while something needs attention
 	s.heraldctl("doctor")
 	if tables, err := heraldTables(t.Context()); err != nil || tables != "" {
@@ -65,7 +65,7 @@ func (s *transcript) holdWith(manifest, tag string) (c clients) {
 	s.t.Helper()
 	without(s.t)
 	s.t.Cleanup(func() {
-		begin(s.t).kubectl("delete", "--ignore-not-found", "-f", defaultManifest())
+		begin(s.t).kubectl("delete", "--ignore-not-found", "-f", steeringManifest())
 		without(s.t)
 	})
 	s.kubectl("apply", "--server-side", "-f", manifest)

@@ -19,11 +19,6 @@ their defaults. An earlier value that is absent was deleted by the user, and sta
 {{- end }}
 {{- end }}
 
-{{/* Not empty if the speakers' pods have the container that changes the kernel's packet filter. */}}
-{{- define "herald.kernel" -}}
-{{- if and (or .steering.enabled .returnPath.enabled) (not .observe) }}yes{{ end }}
-{{- end }}
-
 {{/* The image of a program: (dict "root" $ "program" "speaker"). */}}
 {{- define "herald.image" -}}
 {{- $values := .root.Values }}
@@ -45,7 +40,7 @@ chart says.
 {{- $_ := set $env "HERALD_METRICS_BIND" ":7481" }}
 {{- $_ := set $env "HERALD_NODE_NAME" (dict "valueFrom" (dict "fieldRef" (dict "apiVersion" "v1" "fieldPath" "spec.nodeName"))) }}
 {{- if ne $values.failureDetection "fast" }}{{ $_ := set $env "HERALD_FAILURE_DETECTION" $values.failureDetection }}{{ end }}
-{{- if include "herald.kernel" $values }}{{ $_ := set $env "HERALD_STEERING_SOCKET" "/run/herald/steering.sock" }}{{ end }}
+{{- if or $values.steering.enabled $values.returnPath.enabled }}{{ $_ := set $env "HERALD_STEERING_SOCKET" "/run/herald/steering.sock" }}{{ end }}
 {{- if not $values.bgp.enabled }}{{ $_ := set $env "HERALD_BGP" "false" }}{{ end }}
 {{- end }}
 {{- if ne $values.configSource "crd" }}{{ $_ := set $env "HERALD_CONFIG_SOURCE" $values.configSource }}{{ end }}

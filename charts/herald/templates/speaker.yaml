@@ -1,6 +1,6 @@
 {{- include "herald.addedValues" . }}
 {{- $program := dict "root" $ "program" "speaker" }}
-{{- $kernel := include "herald.kernel" .Values }}
+{{- $kernel := or .Values.steering.enabled .Values.returnPath.enabled }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
