@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/go-kit/log/level"
+	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
 	"heraldlb.io/herald/internal/idle"
@@ -105,32 +106,61 @@ func (j *joiner) joinAbsent(ctx context.Context) bool {
 	if j.began.IsZero() {
 		j.began = time.Now()
 	}
-	if len(peers) > 0 {
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			j.join(peers)
-		}()
-		limit := time.NewTimer(settleTimeout)
-		defer limit.Stop()
-		select {
-		case <-ctx.Done():
-			return false // the connections end soon by themselves
-		case <-done:
-		case <-limit.C:
-		}
+	if len(peers) > 0 && !waitBriefly(ctx, func() { j.join(peers) }) {
+		return false
 	}
 	j.mu.Lock()
 	settled := j.notReady != nil && round >= j.readyRound && !j.linkSettling()
-	awaited := j.awaited()
+	awaited, first := j.awaited(), !j.wasReady
 	j.mu.Unlock()
 	switch {
 	case settled && len(awaited) > 0:
 		j.setReady(fmt.Errorf("gossip: no ring found; waiting briefly for the speakers of %s, whose nodes are up", strings.Join(awaited, ", ")))
 	case settled:
+		if first && !waitBriefly(ctx, j.fetchClaims) {
+			return false
+		}
 		j.setReady(nil)
 	}
 	return true
+}
+
+// waitBriefly calls a function that contacts members, and waits for it for at most settleTimeout. It returns false if ctx was
+// done before. The connections end soon by themselves.
+func waitBriefly(ctx context.Context, contact func()) bool {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		contact()
+	}()
+	limit := time.NewTimer(settleTimeout)
+	defer limit.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-done:
+	case <-limit.C:
+	}
+	return true
+}
+
+// fetchClaims exchanges full states with one member that knows the owners, if there is any. Joining does not ensure that: a
+// member that is starting too passes on who is alive before it has the claims. Without them, this member would take
+// addresses from their owners.
+func (j *joiner) fetchClaims() {
+	j.mu.Lock()
+	established := j.established()
+	j.mu.Unlock()
+	for _, m := range established {
+		if j.contact(m.Name, m.Addr) == nil {
+			return
+		}
+	}
+}
+
+// established returns the other members that are no longer starting, in random order. They know the owners. j.mu must be held.
+func (j *joiner) established() []memberlist.Address {
+	return slices.DeleteFunc(j.othersLocked(), func(m memberlist.Address) bool { return j.members[m.Name].starting })
 }
 
 // recheck makes a ready member contact its absent peers, and not be ready until it has.
@@ -149,13 +179,8 @@ func (j *joiner) recheck() {
 
 // awaited returns the peers that this member must wait for because no ring exists yet. j.mu must be held.
 func (j *joiner) awaited() (nodes []string) {
-	if j.wasReady || time.Since(j.began) >= coldStart {
+	if j.wasReady || time.Since(j.began) >= coldStart || len(j.established()) > 0 {
 		return nil
-	}
-	for _, m := range j.members {
-		if m.Node != j.cfg.Node && !m.starting {
-			return nil // there is a ring, which knows the owners
-		}
 	}
 	for _, p := range j.absentPeers() {
 		if j.refused[p.Node] {

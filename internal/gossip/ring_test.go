@@ -325,6 +325,25 @@ func TestAbsentMembersAreContactedUntilTheyJoin(t *testing.T) {
 	sees(t, a, "n1 n2")
 }
 
+// Two speakers start at the same time. One learns from the other that a third is alive, and has no reason left to join it.
+// If it became ready without the claims, it would take addresses from their owner.
+func TestMemberKnowsTheClaimsWhenItIsReady(t *testing.T) {
+	n := newNetwork(t)
+	slow := func(c *Config) { c.Detection = DetectWAN } // neither heartbeats nor a failure cause an exchange of states meanwhile
+	owner, late := n.start("n1", slow), n.start("n2", slow)
+	owner.Want([]Peer{})
+	ready(t, owner)
+	owner.Claim([]Claim{claimOf(vip, "n1", 1)})
+
+	late.membership.NotifyUpdate(&memberlist.Node{Name: "n1", Addr: owner.peer.Addr.Addr().AsSlice(), Port: owner.peer.Addr.Port(),
+		Meta: meta{Health: Health{Interfaces: eth0}}.encode(memberlist.MetaMaxSize)})
+	late.Want([]Peer{owner.peer})
+	ready(t, late)
+	if got, want := late.TakeClaims(), []Claim{claimOf(vip, "n1", 1)}; !slices.Equal(got, want) {
+		t.Errorf("when it is ready, the new member knows the claims %v, want %v", got, want)
+	}
+}
+
 func TestRecheckContactsAbsentPeersBeforeReady(t *testing.T) {
 	n := newNetwork(t)
 	ms := n.three()
