@@ -86,6 +86,7 @@ func completeService(svc *corev1.Service) {
 	s := &svc.Spec
 	orDefault(&s.Type, corev1.ServiceTypeClusterIP)
 	orDefault(&s.SessionAffinity, corev1.ServiceAffinityNone)
+	completeAffinity(s)
 	orDefault(&s.InternalTrafficPolicy, new(corev1.ServiceInternalTrafficPolicyCluster))
 	if s.Type != corev1.ServiceTypeClusterIP {
 		orDefault(&s.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyCluster)
@@ -105,6 +106,17 @@ func completeService(svc *corev1.Service) {
 		other := map[corev1.IPFamily]corev1.IPFamily{corev1.IPv4Protocol: corev1.IPv6Protocol, corev1.IPv6Protocol: corev1.IPv4Protocol}
 		s.IPFamilies = append(s.IPFamilies, other[s.IPFamilies[0]])
 	}
+}
+
+// completeAffinity sets the timeout of the affinity ClientIP, without which kube-proxy panics. Other Services have none.
+func completeAffinity(s *corev1.ServiceSpec) {
+	if s.SessionAffinity != corev1.ServiceAffinityClientIP {
+		s.SessionAffinityConfig = nil
+		return
+	}
+	orDefault(&s.SessionAffinityConfig, &corev1.SessionAffinityConfig{})
+	orDefault(&s.SessionAffinityConfig.ClientIP, &corev1.ClientIPConfig{})
+	orDefault(&s.SessionAffinityConfig.ClientIP.TimeoutSeconds, new(corev1.DefaultClientIPServiceAffinitySeconds))
 }
 
 // allocateClusterIPs sets an address for each family of a Service, and keeps those that it had.
