@@ -11,6 +11,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"strings"
@@ -96,8 +97,7 @@ func wait(ctx context.Context, what string, f func(context.Context) error) error
 		err := f(ctx)
 		if now := time.Now(); err != nil && now.Sub(printed) > 2*time.Second {
 			printed = now
-			lacked, _, _ := strings.Cut(err.Error(), "\n")
-			say("... %s (%.0f s): %s", what, now.Sub(start).Seconds(), lacked)
+			say("... %s (%.0f s): %s", what, now.Sub(start).Seconds(), missing(err))
 		}
 		return err
 	})
@@ -105,4 +105,15 @@ func wait(ctx context.Context, what string, f func(context.Context) error) error
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	return nil
+}
+
+// missing returns in one line why wait goes on. The timeout of one attempt is no failure, and must not read like one. It can
+// also come as text, in the answer of a pod.
+func missing(err error) string {
+	var failed net.Error
+	if errors.As(err, &failed) && failed.Timeout() || strings.Contains(err.Error(), context.DeadlineExceeded.Error()) {
+		return "still waiting"
+	}
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
 }
