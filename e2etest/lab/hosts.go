@@ -58,6 +58,9 @@ func (h *Hosts) Host(name string) Host {
 	return host
 }
 
+// HostOf is Lab.HostOf.
+func (h *Hosts) HostOf(mac string) string { return hostOf(h.net.hosts, mac) }
+
 // Cut is Lab.Cut.
 func (h *Hosts) Cut(ctx context.Context, target string) error { return h.net.cutLinks(ctx, target) }
 

@@ -26,10 +26,12 @@ func (l *Lab) Responders(ctx context.Context, a netip.Addr, n int) (map[string]i
 }
 
 // HostOf returns the node or router that has a MAC address, or the address itself if none has it.
-func (l *Lab) HostOf(mac string) string {
-	for _, name := range append(l.Nodes(), Router) {
-		if l.Host(name).MAC.String() == mac {
-			return name
+func (l *Lab) HostOf(mac string) string { return hostOf(l.hosts, mac) }
+
+func hostOf(hosts []Host, mac string) string {
+	for _, h := range hosts {
+		if (h.isNode() || h.Name == Router) && h.MAC.String() == mac {
+			return h.Name
 		}
 	}
 	return mac

@@ -198,8 +198,8 @@ func TestServerOutsideOnlySeesTheAddressOfTheService(t *testing.T) {
 
 	s.findOwners()
 	without := s.owners[vip]
-	s.speakers[without].end(syscall.SIGKILL)
-	s.agents[without].end(syscall.SIGKILL)
+	s.speaker(without).end(syscall.SIGKILL)
+	s.agent(without).end(syscall.SIGKILL)
 	opened, began := 0, time.Now()
 	for time.Since(began) < *lasts {
 		if conn, err := s.call(without, server); err == nil {

@@ -109,14 +109,14 @@ func (s *scene) loseOwner() {
 	one := *s.view
 	one.owners = map[netip.Addr]string{addr: s.owners[addr]}
 	w := one.watch().waitForReplies()
-	owner := s.members[slices.IndexFunc(s.members, func(n string) bool { return n == one.owners[addr] || s.Host(n).MAC.String() == one.owners[addr] })]
+	owner := one.owners[addr]
 	if err := s.Cut(s.Context(), owner); err != nil {
 		s.Fatal(err)
 	}
-	s.speakers[owner].end(syscall.SIGKILL)
+	s.speaker(owner).end(syscall.SIGKILL)
 	delete(s.speakers, owner)
 	s.members = slices.DeleteFunc(s.members, func(n string) bool { return n == owner })
-	w.waitUntilGone(one.owners[addr])
+	w.waitUntilGone(owner)
 	r, err := w.survey.Report(addr)
 	if err != nil {
 		s.Fatal(err)

@@ -72,13 +72,13 @@ func TestResumedSpeakerDoesNotAnswerForMovedAddresses(t *testing.T) {
 	s := startScene(t, setting{flags: []string{"--restart-grace=1s"}})
 	node := s.busiestNode()
 	w := s.watch().waitForReplies()
-	if err := s.speakers[node].Signal(syscall.SIGSTOP); err != nil {
+	if err := s.speaker(node).Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	<-time.After(4 * time.Second)
 	w.check(leaves(node))
 	w = s.watch()
-	if err := s.speakers[node].Signal(syscall.SIGCONT); err != nil {
+	if err := s.speaker(node).Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	s.waitForRing()

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/netip"
 	"os"
@@ -140,6 +141,28 @@ func (s *scene) start(names ...string) {
 			s.members = append(s.members, n)
 		}
 	}
+}
+
+// speaker returns the speaker of a node.
+func (s *scene) speaker(node string) *process {
+	s.Helper()
+	return s.started("speaker", s.speakers, node)
+}
+
+// agent returns the second process of a node's speaker.
+func (s *scene) agent(node string) *process {
+	s.Helper()
+	return s.started("steering process", s.agents, node)
+}
+
+// started returns a node's process. If there is none, the test fails. A panic would end all other tests too.
+func (s *scene) started(what string, all map[string]*process, node string) *process {
+	s.Helper()
+	p := all[node]
+	if p == nil {
+		s.Fatalf("host %q has no %s: only %v have one", node, what, slices.Sorted(maps.Keys(all)))
+	}
+	return p
 }
 
 // run starts a program on a node, and kills it at the end of the test. If the test fails, the end of its output is shown.

@@ -29,7 +29,7 @@ func TestTheGatewaysAddressStaysItsOwn(t *testing.T) {
 
 	w := s.watch()
 	for _, n := range nodes {
-		s.speakers[n].end(syscall.SIGTERM)
+		s.speaker(n).end(syscall.SIGTERM)
 		s.start(n)
 		s.waitForRing()
 	}
@@ -55,7 +55,7 @@ func TestTheGatewaysAddressStaysItsOwn(t *testing.T) {
 	if err := s.Cut(t.Context(), holder); err != nil {
 		t.Fatal(err)
 	}
-	s.speakers[holder].end(syscall.SIGKILL)
+	s.speaker(holder).end(syscall.SIGKILL)
 	s.members = slices.DeleteFunc(s.members, func(n string) bool { return n == holder })
 	s.waitForRing()
 	w.waitUntilGone(holder)

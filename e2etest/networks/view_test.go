@@ -3,15 +3,10 @@ package networks
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"net/netip"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -25,6 +20,7 @@ const patience = time.Minute
 // hosts are the hosts of a lab, with or without a cluster.
 type hosts interface {
 	Host(name string) lab.Host
+	HostOf(mac string) string
 	InNet(host string, f func() error) error
 	Dialer(host string) func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -64,7 +60,7 @@ func (v *view) waitForRing() {
 	v.Helper()
 	v.until(func(ctx context.Context) error {
 		for _, n := range v.members {
-			if _, err := v.get(ctx, n, "/readyz"); err != nil {
+			if _, err := install.SpeakerPage(ctx, v.hosts, n, "/readyz"); err != nil {
 				return err
 			}
 			if err := v.shows(ctx, n, fmt.Sprintf("herald_gossip_members %d", len(v.members)), "herald_gossip_absences 0"); err != nil {
@@ -77,39 +73,7 @@ func (v *view) waitForRing() {
 
 // shows returns nil if a speaker's metrics contain these lines.
 func (v *view) shows(ctx context.Context, node string, lines ...string) error {
-	metrics, err := v.get(ctx, node, "/metrics")
-	if err != nil {
-		return err
-	}
-	for _, line := range lines {
-		name, _, _ := strings.Cut(line, " ")
-		if got := regexp.MustCompile("(?m)^" + name + " .*$").FindString(metrics); got != line {
-			return fmt.Errorf("speaker of %s: its metrics have %q, want %q", node, got, line)
-		}
-	}
-	return nil
-}
-
-// get sends a request to a speaker's own HTTP server.
-func (v *view) get(ctx context.Context, node, path string) (string, error) {
-	client := &http.Client{Transport: &http.Transport{DialContext: v.hosts.Dialer(node), DisableKeepAlives: true}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1:7481"+path, nil)
-	if err != nil {
-		return "", err
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return "", fmt.Errorf("speaker of %s: %w", node, err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = errors.New(string(text))
-	}
-	if err != nil {
-		return "", fmt.Errorf("speaker of %s: %s: %w", node, path, err)
-	}
-	return string(text), nil
+	return install.SpeakerShows(ctx, v.hosts, node, lines...)
 }
 
 // findOwners waits until exactly one host replies for each address, and updates owners.

@@ -52,13 +52,7 @@ func (v *view) watch() *watch {
 // names returns the hosts that replied, in the order of their first replies.
 func (v *view) names(r probe.WatchReport) (names []string) {
 	for _, tenure := range r.Tenures {
-		name := tenure.MAC
-		for _, n := range append([]string{lab.Router}, nodes...) {
-			if v.hosts.Host(n).MAC.String() == tenure.MAC {
-				name = n
-			}
-		}
-		names = append(names, name)
+		names = append(names, v.hosts.HostOf(tenure.MAC))
 	}
 	return names
 }

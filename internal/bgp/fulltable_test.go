@@ -17,7 +17,11 @@ func TestFullTableWithReturnedRoutesDoesNotEndTheSession(t *testing.T) { sendsAl
 func sendsAll(t *testing.T, language string) {
 	const table, own = 100_000, 10_000
 	all := pageRouters(t)
-	r := all[slices.IndexFunc(all, func(r pageRouter) bool { return r.language == language })]
+	i := slices.IndexFunc(all, func(r pageRouter) bool { return r.language == language })
+	if i < 0 {
+		t.Fatalf("the page has no configuration for %s", language)
+	}
+	r := all[i]
 	filtered, received := r.conf, table
 	var above string
 	if language == "bird" {
