@@ -25,10 +25,16 @@ type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 // errSecondSocket ends a dial for which package net opens a second socket: that one would be outside of the lab.
 var errSecondSocket = errors.New("the address was not available; try again")
 
-// dialer returns a dialFunc whose sockets belong to the network namespace that open returns. A thread is in that
-// namespace only while it creates the socket, not while it connects. Otherwise a thousand pending connections would
-// need a thousand threads.
-func dialer(open func() (ns namespace.Handle, done func(), err error)) dialFunc {
+// openFunc opens a network namespace. The caller calls done when it no longer needs it.
+type openFunc func() (ns namespace.Handle, done func(), err error)
+
+// dialer is dialerFrom with the source port that has been unused for longest.
+func dialer(open openFunc) dialFunc { return dialerFrom(open, bindNextPort) }
+
+// dialerFrom returns a dialFunc whose sockets belong to the network namespace that open returns, and get their source
+// port from bind. A thread is in that namespace only while it creates the socket, not while it connects. Otherwise a
+// thousand pending connections would need a thousand threads.
+func dialerFrom(open openFunc, bind func(socket int) error) dialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		// Names would be looked up by other goroutines, outside of the lab.
 		if _, err := netip.ParseAddrPort(addr); err != nil {
@@ -65,7 +71,9 @@ func dialer(open func() (ns namespace.Handle, done func(), err error)) dialFunc 
 				return errSecondSocket
 			}
 			made = true
-			return errors.Join(bindNextPort(c), back())
+			var unbound error
+			err := c.Control(func(fd uintptr) { unbound = bind(int(fd)) })
+			return errors.Join(err, unbound, back())
 		}}
 		return d.DialContext(ctx, network, addr)
 	}
@@ -81,24 +89,32 @@ func init() { portsUsed.Store(rand.Uint32N(ports)) }
 // bindNextPort binds a socket to the source port that has been unused for longest. The kernel would reuse a port within
 // seconds. A node that has forwarded a connection from that port to a pod remembers that for two minutes, even if the
 // pod is dead by then. Since a lab's client represents a thousand users, ports must not repeat that soon.
-func bindNextPort(c syscall.RawConn) (err error) {
-	failed := c.Control(func(fd uintptr) {
-		var family int
-		if family, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DOMAIN); err != nil {
-			return
+func bindNextPort(socket int) (err error) {
+	for range ports {
+		if err = bindPort(socket, firstPort+int(portsUsed.Add(1)%ports)); err != unix.EADDRINUSE {
+			break
 		}
-		for range ports {
-			port := firstPort + int(portsUsed.Add(1)%ports)
-			var from unix.Sockaddr = &unix.SockaddrInet4{Port: port}
-			if family == unix.AF_INET6 {
-				from = &unix.SockaddrInet6{Port: port}
-			}
-			if err = unix.Bind(int(fd), from); err != unix.EADDRINUSE {
-				return
-			}
-		}
-	})
-	return errors.Join(failed, err)
+	}
+	return err
+}
+
+// reusePort binds a socket to a source port, even if a closed connection from that port is still in TIME-WAIT.
+func reusePort(socket, port int) error {
+	if err := unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
+		return err
+	}
+	return bindPort(socket, port)
+}
+
+func bindPort(socket, port int) error {
+	family, err := unix.GetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_DOMAIN)
+	if err != nil {
+		return err
+	}
+	if family == unix.AF_INET6 {
+		return unix.Bind(socket, &unix.SockaddrInet6{Port: port})
+	}
+	return unix.Bind(socket, &unix.SockaddrInet4{Port: port})
 }
 
 // restConfig returns a configuration with an administrator's access to a lab's API.

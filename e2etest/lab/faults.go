@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sync/errgroup"
 
 	"heraldlb.io/herald/e2etest/lab/namespace"
@@ -116,8 +117,8 @@ func (s *supervisor) restartNode(ctx context.Context, name string) error {
 	return s.startNode(ctx, h, ready)
 }
 
-// cleanNetwork removes what remains of the node's previous run in its network namespace: the pods' interfaces and the
-// service proxy's rules.
+// cleanNetwork removes what remains of the node's previous run in its network namespace: the pods' interfaces, the
+// service proxy's rules, and the table of connections.
 func (s *supervisor) cleanNetwork(ctx context.Context, h Host) error {
 	if err := s.net.removePodLinks(h); err != nil {
 		return err
@@ -129,6 +130,17 @@ func (s *supervisor) cleanNetwork(ctx context.Context, h Host) error {
 	defer namespace.Close(ns)
 	if _, err := runIn(ctx, ns, "", "nft", "flush", "ruleset"); err != nil {
 		return fmt.Errorf("node %s: %w", h.Name, err)
+	}
+	if err := s.net.inside(h.Name, flushConntrack); err != nil {
+		return fmt.Errorf("node %s: %w", h.Name, err)
+	}
+	return nil
+}
+
+// flushConntrack empties the table of connections in the network namespace of the calling thread.
+func flushConntrack() error {
+	if err := netlink.ConntrackTableFlush(netlink.ConntrackTable); err != nil {
+		return fmt.Errorf("empty the table of connections: %w", err)
 	}
 	return nil
 }

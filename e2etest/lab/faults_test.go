@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -155,13 +157,29 @@ func processStarts(t *testing.T, c cluster) {
 	}
 }
 
+// tracks reports whether a node's table of connections contains one from a source port of the client.
+func (c cluster) tracks(t *testing.T, node string, port uint16) bool {
+	var flows []*netlink.ConntrackFlow
+	if err := c.InNet(node, func() (err error) {
+		flows, err = netlink.ConntrackTableList(netlink.ConntrackTable, syscall.AF_INET6)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return slices.ContainsFunc(flows, func(f *netlink.ConntrackFlow) bool { return f.Forward.SrcPort == port })
+}
+
 func killAndStart(t *testing.T, c cluster) {
+	const port = 12345
 	dead := c.Host("n1").IPv4
-	conn, err := c.Dialer(Client)(t.Context(), "tcp", netip.AddrPortFrom(dead, kubeletPort).String())
+	conn, err := c.DialerFrom(Client, port)(t.Context(), "tcp", netip.AddrPortFrom(c.Host("n1").IPv6, kubeletPort).String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+	if !c.tracks(t, "n1", port) {
+		t.Errorf("the node tracks no connection from port %d", port)
+	}
 	if err := c.Kill(t.Context(), "n1"); err != nil {
 		t.Fatal(err)
 	}
@@ -192,6 +210,9 @@ func killAndStart(t *testing.T, c cluster) {
 	}
 	if err := c.Start(t.Context(), "n1"); err != nil {
 		t.Fatal(err)
+	}
+	if c.tracks(t, "n1", port) {
+		t.Error("the node still tracks a connection from before the power failure")
 	}
 	if err := c.dial(t, Client, dead, kubeletPort); err != nil {
 		t.Errorf("the node does not work when Start returns: %v", err)

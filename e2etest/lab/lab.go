@@ -152,14 +152,26 @@ func (l *Lab) RESTConfig() (*rest.Config, error) {
 // Dialer returns a function like net.Dialer.DialContext whose connections come from a host of the lab. It accepts
 // addresses, not names.
 func (l *Lab) Dialer(host string) func(ctx context.Context, network, addr string) (net.Conn, error) {
-	return dialer(func() (namespace.Handle, func(), error) {
+	return dialer(l.opener(host))
+}
+
+// DialerFrom is Dialer with a fixed source port. Dialer uses none below 20000.
+func (l *Lab) DialerFrom(host string, port uint16) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	return dialerFrom(l.opener(host), func(socket int) error { return reusePort(socket, int(port)) })
+}
+
+func (l *Lab) opener(host string) openFunc {
+	return func() (namespace.Handle, func(), error) {
 		ns, err := l.netns(host)
 		if err != nil {
 			return namespace.Handle{}, nil, err
 		}
 		return ns, func() { ns.File.Close() }, nil
-	})
+	}
 }
+
+// FlushConntrack empties a host's table of connections, as conntrack -F does.
+func (l *Lab) FlushConntrack(host string) error { return l.InNet(host, flushConntrack) }
 
 // InNet calls f on a thread in the host's network namespace, and returns its error. Sockets that f opens stay in that
 // namespace. f must not end its goroutine, as testing.T.FailNow does. Goroutines that f starts are not in the
