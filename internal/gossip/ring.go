@@ -197,8 +197,9 @@ func (r *Ring) Unattended() []Member {
 // result in one value.
 func (r *Ring) Changed() <-chan struct{} { return r.changed }
 
-// Ready returns nil once this member has joined and each expected peer has joined or was found unreachable. Otherwise,
-// the error says what is missing. A member that is not ready may see no others although they exist.
+// Ready returns nil once this member has joined, each expected peer has joined or was found unreachable, and it has the
+// ring's claims. Otherwise, the error says what is missing. A member that is not ready may see no others although they
+// exist.
 func (r *Ring) Ready() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
