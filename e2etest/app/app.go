@@ -14,7 +14,7 @@ import (
 const (
 	HTTPPort   = 8080 // GET / answers an Answer; CONNECT opens a connection from the pod; /get?url= sends a request to another server; /stream, /download, /ws, /healthz, /readyz, /ready
 	EchoPort   = 7000 // TCP: an Answer's line, then echo; UDP: an Answer's line and the payload
-	StreamPort = 7001 // TCP: an Answer's line, then a counter line every 20 ms
+	StreamPort = 7001 // TCP: an Answer's line, then a counter line, by default every 20 ms
 	GRPCPort   = 9000 // grpc.health.v1.Health
 )
 

@@ -41,6 +41,10 @@ spec:
         - name: TERMINATION_DELAY
           value: {{json .TerminationDelay.String}}
 {{- end}}
+{{- if .StreamInterval}}
+        - name: STREAM_INTERVAL
+          value: {{json .StreamInterval.String}}
+{{- end}}
         ports:
         - {name: http, containerPort: 8080}
         - {name: echo, containerPort: 7000}

@@ -29,6 +29,7 @@ type Deployment struct {
 	Replicas         int
 	NodeSelector     map[string]string
 	TerminationDelay time.Duration // how long a terminating pod keeps serving; 0: the application's default
+	StreamInterval   time.Duration // the time between two lines of the stream port; 0: the application's default
 	// ReadinessFailures is how many probes in a row must fail, one each second, until a pod is not ready. Default 1.
 	ReadinessFailures int
 }

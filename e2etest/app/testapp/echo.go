@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -11,10 +12,6 @@ import (
 
 	"heraldlb.io/herald/e2etest/app"
 )
-
-// counterInterval is the time between two lines of the stream port. It shows stalls of 20 ms, and a hundred streams
-// still cost little.
-const counterInterval = 20 * time.Millisecond
 
 // serveConnections calls handle for each connection. It closes all connections when ctx ends or Accept fails.
 func serveConnections(ctx context.Context, l net.Listener, handle func(context.Context, net.Conn)) error {
@@ -50,7 +47,7 @@ func (a *application) streamConnection(ctx context.Context, c net.Conn) {
 	if _, err := c.Write(a.greeting(c)); err != nil {
 		return
 	}
-	tick := time.NewTicker(counterInterval)
+	tick := time.NewTicker(cmp.Or(a.streamInterval, defaultStreamInterval))
 	defer tick.Stop()
 	var line []byte
 	for n := int64(1); ; n++ {

@@ -319,9 +319,9 @@ func TestConfigFromEnvironment(t *testing.T) {
 	if want := (config{http: ":8080", echo: ":7000", stream: ":7001", grpc: ":9000", terminationDelay: 2 * time.Second}); none != want {
 		t.Errorf("by default %+v, want %+v", none, want)
 	}
-	set := map[string]string{"NODE_NAME": "n2", "POD_NAME": "p", "HTTP_ADDRESS": "127.0.0.1:1", "TERMINATION_DELAY": "0s"}
+	set := map[string]string{"NODE_NAME": "n2", "POD_NAME": "p", "HTTP_ADDRESS": "127.0.0.1:1", "TERMINATION_DELAY": "0s", "STREAM_INTERVAL": "1s"}
 	c, err := configFrom(func(name string) string { return set[name] })
-	if err != nil || c.node != "n2" || c.pod != "p" || c.http != "127.0.0.1:1" || c.terminationDelay != 0 {
+	if err != nil || c.node != "n2" || c.pod != "p" || c.http != "127.0.0.1:1" || c.terminationDelay != 0 || c.streamInterval != time.Second {
 		t.Errorf("%+v, %v", c, err)
 	}
 	for _, bad := range []string{"two", "-1s", "2"} {
