@@ -44,9 +44,9 @@ test: ## test the code, and speakers on hosts (root, or many tests are skipped)
 	@.ci/test unit networks
 
 .PHONY: check
-check: build images-host ## run what CI runs beside `make test`: lint race fuzz e2e situations (root)
+check: build images-host ## run what CI runs beside `make test`: lint race fuzz e2e histories situations (root)
 	@bin/lab tools --network flannel # no test measures anything while these are built
-	@.ci/test lint race fuzz e2e-demo e2e-light e2e-containers situations-serial situations-parallel
+	@.ci/test lint race fuzz e2e-demo e2e-light e2e-timers e2e-containers histories-fixed situations-serial situations-parallel
 
 # gotestsum runs `go test`: it says each package or test when it is done, and what failed once more at the end.
 GOTEST := $(GO) tool gotestsum --hide-summary=skipped --format-hide-empty-pkg
@@ -116,7 +116,7 @@ lint: ## run static checks: formatting, vet, staticcheck, heraldctl on other sys
 	@.ci/generated
 
 # What needs a cluster, or hosts of its own.
-CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/networks|/kubeadm)?
+CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/networks|/kubeadm|/histories)?
 # What needs programs or libraries that are built or installed for it alone: helm, promtool, Chromium, Kubernetes' validation, images.
 TOOLS = charts|config/crd|config/monitoring|e2etest/browser|internal/tools/oci/mk(images|release)
 UNIT = $$($(GO) list ./... | grep -v -x -E 'heraldlb.io/herald/($(CLUSTER))')
@@ -156,19 +156,29 @@ networks: ## test speakers on hosts with two networks, without a cluster, during
 
 .PHONY: e2e
 e2e: build images-host ## run end-to-end tests on a real cluster on this machine, and the demo (root)
-	@$(MAKE) --no-print-directory -k e2e-demo e2e-light e2e-containers
+	@$(MAKE) --no-print-directory -k e2e-demo e2e-light e2e-timers e2e-containers
 
 .PHONY: e2e-demo
 e2e-demo:
 	@bin/demo --name e2e-demo-$$$$ || failed=1; bin/lab --name e2e-demo-$$$$ down; exit $${failed:-0}
 
-# The two halves of the end-to-end tests, each on a cluster of its own. Two cores are too few for both at the same time: processes then wait for
-# so long that the network seems to fail.
-.PHONY: e2e-light e2e-containers
-e2e-light e2e-containers: e2e-%:
-	HERALD_LAB=$(addsuffix -$*,$(HERALD_LAB)) $(GOTEST) --format testname -- -vet=off -count=1 -timeout 25m ./e2etest -half=$*
+# The parts of the end-to-end tests, each on a cluster of its own. Two cores are too few for e2e-light and e2e-containers at the same time:
+# processes then wait for so long that the network seems to fail.
+.PHONY: e2e-light e2e-timers e2e-containers
+e2e-light e2e-timers e2e-containers: e2e-%:
+	HERALD_LAB=$(addsuffix -$*,$(HERALD_LAB)) $(GOTEST) --format testname -- -vet=off -count=1 -timeout 25m ./e2etest -part=$*
 	$(if $(filter light,$*),HERALD_LAB=$(addsuffix -nine,$(HERALD_LAB)) $(GOTEST) --format testname -- -vet=off -count=1 -timeout 10m ./e2etest \
 		-light -nodes 9 -run '^TestSteeringInALargerCluster$$')
+
+# Flags of the test, such as -seeds 1-40 or -new-seeds 30m.
+HISTORIES ?=
+
+.PHONY: histories histories-fixed
+histories: build ## play random histories of faults on light labs, with and without the steering container (root)
+	$(GO) test -vet=off -count=1 -timeout 0 -v ./e2etest/histories $(HISTORIES)
+
+histories-fixed:
+	$(GOTEST) --format testname -- -vet=off -count=1 -timeout 15m ./e2etest/histories
 
 .PHONY: situations
 situations: images-host ## reproduce common user problems on a real cluster, and test the lab (root)
@@ -218,8 +228,8 @@ test-long: lifecycle docs migration conformance kubeadm plugins ## run the tests
 	$(GO) test -count=1 -timeout 60m -run '^TestOneAddressForTheAPIServers$$' -v ./e2etest/networks -control-plane-rounds 5
 	$(GO) test -count=1 -timeout 60m -run '^TestBusyNodesKeepTheirRoutes$$|^TestPodsOfLiveNodeStayReady$$' -v ./e2etest -busy $(BUSY)
 	$(GO) test -count=1 -timeout 60m -run '^TestFailedConnectionsAfterNodeDeath$$' -v ./e2etest -deaths 20
-	$(GO) test -count=1 -timeout 60m -run '^TestSteeringWithRandomFaults$$' -v ./e2etest -steering-faults $(BUSY)
-	for mode in nftables iptables; do $(GO) test -count=1 -timeout 90m -run '^TestConnectionsWithAndWithoutSteering$$|^TestSteeringThroughputAndLatency$$' -v ./e2etest -proxy-mode $$mode -steering-rounds 20; done
+	@$(MAKE) --no-print-directory histories HISTORIES='-new-seeds 30m'
+	for mode in nftables iptables; do $(GO) test -count=1 -timeout 90m -run '^TestSteeringThroughputAndLatency$$' -v ./e2etest -proxy-mode $$mode -steering-rounds 20; done
 
 .PHONY: bench
 bench: build images-host ## run benchmarks of pure packages, and of many Services on a real cluster (root)

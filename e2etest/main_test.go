@@ -3,7 +3,7 @@
 //
 // The tests share one cluster and run one after the other, in the order of the files. Each restores the cluster at its end.
 // They need root, and are skipped without it. Most need no containers and can run on a light lab, with the flag -light.
-// `make e2e` runs two halves of them, each on its own cluster: see the flag -half.
+// `make e2e` runs three parts of them, each on its own cluster: see the flag -part.
 package e2etest
 
 import (
@@ -57,10 +57,16 @@ var onContainers = map[string]string{
 	"TestAddressesSurviveControllerFailures": "an API server that can be killed during a write",
 }
 
-var half = flag.String("half", "", "run one half of the tests: containers, on a cluster like k3s', or light for the others, on a light lab")
+var part = flag.String("part", "", "run one part of the tests: containers, on a cluster like k3s', or light or timers, on a light lab")
 
-// withContainers contains tests that belong to the half with containers although they can run on a light lab. They restart
-// pods, which a kubelet does there, and both halves take equally long this way.
+// withTimers contains tests that mostly wait for Herald's timers. Their cluster is idle, so it can run beside the others.
+var withTimers = []string{
+	"TestNodeProblems",
+	"TestServicesFollowTheProvidersPrefix",
+}
+
+// withContainers contains tests that belong to the part with containers although they can run on a light lab. They restart
+// pods, which a kubelet does there.
 var withContainers = []string{
 	"TestConfigMapReplacesCRDs",
 	"TestDrainMovesAddresses",
@@ -72,16 +78,19 @@ func TestMain(m *testing.M) {
 	lab.Main()
 	flag.Parse()
 	tests := slices.Sorted(maps.Keys(onContainers)) // not on a light lab
-	switch *half {
+	switch *part {
 	case "":
 	case "containers":
 		flag.Set("test.run", pattern(append(tests, withContainers...)))
 		options.Network, options.ProxyMode = cmp.Or(options.Network, lab.Flannel), cmp.Or(options.ProxyMode, "iptables") // as k3s
 	case "light":
 		*light = true
-		tests = append(tests, withContainers...)
+		tests = slices.Concat(tests, withContainers, withTimers)
+	case "timers":
+		*light = true
+		flag.Set("test.run", pattern(withTimers))
 	default:
-		fmt.Fprintf(os.Stderr, "-half=%s: want containers or light\n", *half)
+		fmt.Fprintf(os.Stderr, "-part=%s: want containers, light or timers\n", *part)
 		os.Exit(2)
 	}
 	if *light {

@@ -114,8 +114,8 @@ func denialAllowed(e *auditv1.Event) bool {
 // Herald's programs use all of their permissions in the tests of this package, and the API server denies none of their
 // requests.
 func TestPermissionsMatchRequests(t *testing.T) {
-	if *half == "" && (flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.skip").Value.String() != "") {
-		t.Skip("only all tests together, or their half with containers, use all permissions")
+	if *part == "" && (flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.skip").Value.String() != "") {
+		t.Skip("only all tests together, or their part with containers, use all permissions")
 	}
 	permissions := grantedPermissions(t)
 	used := map[permission]int{}

@@ -75,13 +75,9 @@ func Herald(ctx context.Context, l *lab.Lab, kube kubernetes.Interface, root str
 }
 
 // Manifest applies one of the rendered manifests and waits until all pods are ready. It replaces the speakers of all nodes at
-// once, which saves several seconds per node. It adds environment variables of the form NAME=value to the speakers.
+// once, which saves several seconds per node. It adds environment variables as WithSpeakerEnv does.
 func Manifest(ctx context.Context, l *lab.Lab, kube kubernetes.Interface, manifest []byte, env ...string) error {
-	const first = "        - name: HERALD_NODE_NAME\n" // the first variable of a speaker
-	for _, e := range env {
-		name, value, _ := strings.Cut(e, "=")
-		manifest = bytes.Replace(manifest, []byte(first), fmt.Appendf(nil, "        - {name: %s, value: %q}\n%s", name, value, first), 1)
-	}
+	manifest = WithSpeakerEnv(manifest, env...)
 	atOnce := bytes.ReplaceAll(manifest, []byte("maxUnavailable: 1\n"), []byte("maxUnavailable: 100%\n"))
 	for _, m := range [][]byte{atOnce, manifest} {
 		if err := l.Apply(ctx, m); err != nil {
@@ -92,6 +88,16 @@ func Manifest(ctx context.Context, l *lab.Lab, kube kubernetes.Interface, manife
 		}
 	}
 	return nil
+}
+
+// WithSpeakerEnv adds environment variables of the form NAME=value to the speakers of a rendered manifest.
+func WithSpeakerEnv(manifest []byte, env ...string) []byte {
+	const first = "        - name: HERALD_NODE_NAME\n" // the first variable of a speaker
+	for _, e := range env {
+		name, value, _ := strings.Cut(e, "=")
+		manifest = bytes.Replace(manifest, []byte(first), fmt.Appendf(nil, "        - {name: %s, value: %q}\n%s", name, value, first), 1)
+	}
+	return manifest
 }
 
 // Delete deletes the objects in a manifest and waits until they are gone. It tries again until ctx ends, because the API server

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -133,7 +134,7 @@ func (s *Suite) Begin(name string) (remove func(), err error) {
 }
 
 // Up starts a lab that ends with this process. Its nodes have Herald's images and those in more archives. It sets the name
-// and the images in the options. The default is SuiteNodes nodes.
+// and the images in the options. The default is SuiteNodes nodes, and progress on the standard output.
 func Up(ctx context.Context, root, name string, o lab.Options, more ...string) (*lab.Lab, error) {
 	if o.Light {
 		o.Programs = Programs(root)
@@ -144,7 +145,7 @@ func Up(ctx context.Context, root, name string, o lab.Options, more ...string) (
 		}
 		o.Images = append(images, more...)
 	}
-	o.Name, o.Nodes, o.Owned, o.Out = LabName(name), cmp.Or(o.Nodes, SuiteNodes), true, os.Stdout
+	o.Name, o.Nodes, o.Owned, o.Out = LabName(name), cmp.Or(o.Nodes, SuiteNodes), true, cmp.Or[io.Writer](o.Out, os.Stdout)
 	return lab.Up(ctx, o)
 }
 

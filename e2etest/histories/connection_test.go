@@ -1,0 +1,160 @@
+package histories
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"heraldlb.io/herald/e2etest/app"
+	"heraldlb.io/herald/e2etest/histories/plan"
+	"heraldlb.io/herald/e2etest/probe"
+)
+
+// connectTimeout allows for one retransmitted SYN.
+const connectTimeout = 2 * time.Second
+
+// connection is an established TCP connection to the test application. It receives the numbers from 1 on, one in each line:
+// the echoes of those that it sends, or the lines of the stream.
+type connection struct {
+	plan.Connection
+	conn net.Conn
+	name string // client, source port and address
+	port uint16 // the source port; 0 for a connection from a pod
+
+	sending  sync.Mutex
+	sent     int64
+	received atomic.Int64
+	lastLine atomic.Pointer[time.Time] // when it was received
+	ended    chan struct{}
+	err      error // why it has ended; set before ended is closed
+}
+
+var errCorrupted = errors.New("wrong data")
+
+// open opens a connection, and returns it with the application's greeting.
+func open(ctx context.Context, dial probe.DialFunc, to netip.Addr, use plan.Use) (*connection, app.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	port := uint16(app.EchoPort)
+	if use == plan.HalfClosed {
+		port = app.StreamPort
+	}
+	conn, err := dial(ctx, "tcp", netip.AddrPortFrom(to, port).String())
+	if err != nil {
+		return nil, app.Answer{}, err
+	}
+	c := &connection{Connection: plan.Connection{Use: use}, conn: conn, ended: make(chan struct{})}
+	c.lastLine.Store(new(time.Now()))
+	lines := bufio.NewScanner(conn)
+	answer, err := c.begin(lines)
+	if err != nil {
+		c.abort()
+		return nil, answer, err
+	}
+	go c.receive(lines)
+	// The first lines acknowledge the FIN. Otherwise the client would repeat it, and no other node answers a stray FIN.
+	if use == plan.HalfClosed && c.outcome(ctx) != plan.Alive {
+		c.abort()
+		return nil, answer, errors.New("the stream does not begin")
+	}
+	return c, answer, nil
+}
+
+// begin reads the greeting, and prepares the connection for its use.
+func (c *connection) begin(lines *bufio.Scanner) (app.Answer, error) {
+	if err := c.conn.SetDeadline(time.Now().Add(connectTimeout)); err != nil {
+		return app.Answer{}, err
+	}
+	if !lines.Scan() {
+		return app.Answer{}, fmt.Errorf("no greeting: %v", lines.Err())
+	}
+	answer, _, err := app.ParseAnswer(lines.Bytes())
+	err = errors.Join(err, c.conn.SetDeadline(time.Time{}))
+	switch tcp, direct := c.conn.(*net.TCPConn); {
+	case !direct:
+	case c.Use == plan.HalfClosed: // keepalives are its only way to notice that the server is gone
+		keepAlive := net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 127}
+		err = errors.Join(err, tcp.SetKeepAliveConfig(keepAlive), tcp.CloseWrite())
+	default:
+		err = errors.Join(err, tcp.SetKeepAlive(false))
+	}
+	return answer, err
+}
+
+func (c *connection) receive(lines *bufio.Scanner) {
+	defer close(c.ended)
+	for lines.Scan() {
+		if want := strconv.FormatInt(c.received.Load()+1, 10); lines.Text() != want {
+			c.err = fmt.Errorf("%w: %q instead of %s", errCorrupted, lines.Text(), want)
+			return
+		}
+		c.received.Add(1)
+		c.lastLine.Store(new(time.Now()))
+	}
+	c.err = lines.Err()
+}
+
+// send sends the next number, and returns it. It ignores errors, because receive notices them too.
+func (c *connection) send() int64 {
+	c.sending.Lock()
+	defer c.sending.Unlock()
+	c.sent++
+	fmt.Fprintln(c.conn, c.sent)
+	return c.sent
+}
+
+// outcome waits until the connection has carried new data or has ended. If ctx is done before, it hangs.
+func (c *connection) outcome(ctx context.Context) plan.Outcome {
+	want := c.received.Load() + 2 // the next line of the stream may have been sent before now
+	if c.Use != plan.HalfClosed {
+		want = c.send()
+	}
+	for c.received.Load() < want {
+		select {
+		case <-c.ended:
+			if errors.Is(c.err, errCorrupted) {
+				return plan.Corrupted
+			}
+			return plan.Reset
+		case <-ctx.Done():
+			return plan.Hangs
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+	return plan.Alive
+}
+
+// nextRetransmission returns when the connection repeats lost data at the latest, after an outage that has ended at some time. TCP
+// doubles its pauses, so the last one can be as long as the outage was.
+func (c *connection) nextRetransmission(outageEnded time.Time) time.Time {
+	if c.Use != plan.Busy && c.Use != plan.HalfClosed && c.Use != plan.Outgoing {
+		return outageEnded // it has sent nothing
+	}
+	return outageEnded.Add(outageEnded.Sub(*c.lastLine.Load()))
+}
+
+// closeInOrder closes the connection by FIN in both directions. Nodes remember it for two minutes.
+func (c *connection) closeInOrder() {
+	if tcp, direct := c.conn.(*net.TCPConn); direct && tcp.CloseWrite() == nil {
+		select {
+		case <-c.ended:
+		case <-time.After(connectTimeout):
+		}
+	}
+	c.abort()
+}
+
+// abort closes the connection by a reset, so that the client's kernel sends no more packets for it.
+func (c *connection) abort() {
+	if tcp, direct := c.conn.(*net.TCPConn); direct {
+		tcp.SetLinger(0)
+	}
+	c.conn.Close()
+}

@@ -1,0 +1,218 @@
+package histories
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"heraldlb.io/herald/e2etest/histories/plan"
+	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// perform makes the event of a step happen. If the cluster has no fault afterwards, it waits until all pods and speakers are
+// back, as a careful administrator does before the next change.
+func (c *cluster) perform(step plan.Step) {
+	if step.Ends {
+		c.end(step.Event)
+	} else {
+		c.begin(step)
+	}
+	if !step.After.Disturbed() {
+		c.waitForHerald()
+		c.waitForPods(step.After.Pods)
+		c.waitForRing()
+	}
+}
+
+func (c *cluster) begin(step plan.Step) {
+	ctx := c.Context()
+	switch step.Kind {
+	case plan.Move:
+		var addrs []netip.Addr
+		for _, s := range c.services {
+			addrs = append(addrs, s.addrs...)
+		}
+		c.move(addrs, step.To)
+	case plan.Drain:
+		c.each(step.Event, func(ctx context.Context, node string) error {
+			_, err := c.heraldctl(ctx, "drain", node)
+			return err
+		})
+	case plan.MovePod:
+		c.movePod(step.Nodes[0], step.To)
+	case plan.RollingUpdate:
+		c.kubectl("--namespace", install.Namespace, "rollout", "restart", "daemonset/"+install.Speaker)
+	case plan.AddContainer, plan.RemoveContainer:
+		c.install(step.After.Container)
+	case plan.PowerFailure:
+		c.each(step.Event, c.lab.Kill)
+	case plan.PullCable:
+		c.each(step.Event, func(ctx context.Context, node string) error { return c.lab.Cut(ctx, node+"/eth0") })
+	case plan.Isolate, plan.Split:
+		c.check(c.lab.Partition(ctx, step.Nodes, c.otherSide(step.Event)))
+	case plan.Kill:
+		c.each(step.Event, func(ctx context.Context, target string) error { return c.restart(ctx, step.Process, target) })
+	case plan.Freeze:
+		c.each(step.Event, c.lab.Freeze)
+	case plan.FlushConntrack:
+		c.each(step.Event, func(_ context.Context, node string) error { return c.lab.FlushConntrack(node) })
+	case plan.FlushRuleset:
+		c.run(step.Nodes[0], "nft", "flush", "ruleset")
+	case plan.Wait:
+		time.Sleep(steering.Lasting) // the longest of Herald's time limits for a process that is away
+	default:
+		c.Fatalf("the event %q cannot be played: add it to cluster.begin", step.Event)
+	}
+}
+
+// end ends a fault.
+func (c *cluster) end(e plan.Event) {
+	switch e.Kind {
+	case plan.Drain:
+		c.each(e, func(ctx context.Context, node string) error {
+			_, err := c.heraldctl(ctx, "drain", "--undo", node)
+			return err
+		})
+	case plan.PowerFailure:
+		c.each(e, c.lab.Start)
+	case plan.PullCable:
+		c.each(e, c.lab.Heal)
+	case plan.Isolate, plan.Split:
+		c.check(c.lab.HealPartition(c.Context()))
+	case plan.Freeze:
+		c.each(e, c.lab.Thaw)
+	case plan.FlushRuleset:
+		c.check(c.restart(c.Context(), plan.KubeProxy, e.Nodes[0]+"/"+string(plan.KubeProxy)))
+	default:
+		c.Fatalf("the event %q cannot be played: add it to cluster.end", e)
+	}
+}
+
+// each calls a function with each target of an event, as the lab names them: n1, n1/speaker or apiserver. It repeats a call
+// that fails, because a container may still be restarting after an earlier event.
+func (c *cluster) each(e plan.Event, do func(ctx context.Context, target string) error) {
+	c.Helper()
+	var targets []string
+	for _, node := range e.Nodes {
+		targets = append(targets, strings.TrimSuffix(node+"/"+string(e.Process), "/"))
+	}
+	if e.Process == plan.APIServer {
+		targets = []string{string(e.Process)}
+	}
+	for _, target := range targets {
+		c.until(func(ctx context.Context) error { return do(ctx, target) })
+	}
+}
+
+// restart kills a process and starts it again. For a container, its kubelet does that.
+func (c *cluster) restart(ctx context.Context, p plan.Process, target string) error {
+	if err := c.lab.Kill(ctx, target); err != nil {
+		return err
+	}
+	switch p {
+	case plan.APIServer:
+		return c.lab.StartAPIServer(ctx)
+	case plan.KubeProxy:
+		return c.lab.Start(ctx, target)
+	}
+	return nil
+}
+
+// otherSide returns the hosts from which a partition separates its nodes.
+func (c *cluster) otherSide(e plan.Event) []string {
+	hosts := slices.DeleteFunc(append(c.lab.Nodes(), lab.CP), func(host string) bool { return slices.Contains(e.Nodes, host) })
+	if e.Kind == plan.Split {
+		return hosts
+	}
+	if c.TwoNetworks {
+		hosts = append(hosts, lab.Gateway)
+	}
+	return append(hosts, lab.Client, lab.Router)
+}
+
+// move moves addresses to a node. It repeats the command, because a node that has just started refuses them at first.
+func (c *cluster) move(addrs []netip.Addr, to string) {
+	c.Helper()
+	args := []string{"move", "--to", to, "--timeout", "5s"}
+	for _, a := range addrs {
+		args = append(args, a.String())
+	}
+	c.until(func(ctx context.Context) error {
+		_, err := c.heraldctl(ctx, args...)
+		return err
+	})
+}
+
+// movePod deletes the pod on a node, and waits until it has ended and its replacement on another node is ready.
+func (c *cluster) movePod(from, to string) {
+	c.kubectl("label", "node", from, podLabel+"-")
+	c.kubectl("label", "node", to, podLabel+"=yes")
+	c.kubectl("delete", "pod", c.pods[from].Name)
+	c.until(func(ctx context.Context) error {
+		if err := c.readPods(ctx); err != nil || !ready(c.pods[to]) {
+			return fmt.Errorf("node %s has no ready pod: %v", to, err)
+		}
+		return nil
+	})
+}
+
+// readPods updates pods.
+func (c *cluster) readPods(ctx context.Context) error {
+	list, err := c.kube.CoreV1().Pods(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	c.pods = map[string]corev1.Pod{}
+	for _, p := range list.Items {
+		c.pods[p.Spec.NodeName] = p
+	}
+	return nil
+}
+
+func ready(p corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// waitForPods waits until each of some nodes has a ready pod of the Services.
+func (c *cluster) waitForPods(nodes []string) {
+	c.Helper()
+	c.until(func(ctx context.Context) error {
+		if err := c.readPods(ctx); err != nil {
+			return err
+		}
+		for _, node := range nodes {
+			if !ready(c.pods[node]) {
+				return fmt.Errorf("node %s has no ready pod; pods are on %v", node, slices.Sorted(maps.Keys(c.pods)))
+			}
+		}
+		return nil
+	})
+}
+
+func (c *cluster) waitForHerald() {
+	c.Helper()
+	c.until(func(ctx context.Context) error { return install.Ready(ctx, c.kube, len(c.Nodes)) })
+}
+
+// waitForRing waits until each speaker sees all others, and with BGP until the router would detect its death.
+func (c *cluster) waitForRing() {
+	c.Helper()
+	want := []string{fmt.Sprint("herald_gossip_members ", len(c.Nodes)), "herald_gossip_absences 0", "herald_gossip_ready 1"}
+	if c.BGP {
+		want = append(want, `herald_bfd_session_up{peer="router"} 1`)
+	}
+	for _, node := range c.Nodes {
+		c.until(func(ctx context.Context) error { return install.SpeakerShows(ctx, c.lab, node, want...) })
+	}
+}

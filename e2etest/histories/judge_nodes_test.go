@@ -1,0 +1,62 @@
+package histories
+
+import (
+	"bytes"
+	"fmt"
+	"os/exec"
+	"time"
+
+	"heraldlb.io/herald/e2etest/histories/plan"
+)
+
+const (
+	// glance is how long frames are counted after each event.
+	glance = 2 * time.Second
+	// round is longer than the interval in which speakers try the addresses, which causes bursts.
+	round = 11 * time.Second
+	// louder is how many times as many frames as before the history an idle cluster may send. Speakers try addresses more often
+	// while some are not reached, and ask for members that are gone.
+	louder = 3
+)
+
+// frameRate returns how many frames enter the switches per second, while the clients send nothing.
+func (p *player) frameRate(d time.Duration) float64 {
+	before, began := p.switches.frames(), time.Now()
+	time.Sleep(d)
+	return float64(p.switches.frames()-before) / time.Since(began).Seconds()
+}
+
+// judgeQuiet finds packets that circulate or multiply. It counts frames for some time, and for a whole round if they are many.
+// A node without kube-proxy's rules sends packets for Services back to the router, so they circulate with any load balancer.
+func (p *player) judgeQuiet(state plan.State, d time.Duration) {
+	if state.Has(plan.FlushRuleset) || p.hasFound(noisy) {
+		return
+	}
+	rate := p.frameRate(d)
+	if rate > louder*p.quiet && d < round {
+		rate = p.frameRate(round)
+	}
+	if rate > louder*p.quiet {
+		p.report(violation{symptom: noisy, details: fmt.Sprintf("%.0f frames per second, and %.0f before the history", rate, p.quiet)})
+	}
+}
+
+// judgeNeighbors does on each node what other users of nftables do. An administrator saves the firewall with nft list ruleset,
+// and the node loads that file when it boots.
+func (p *player) judgeNeighbors(state plan.State) {
+	for _, node := range p.Nodes {
+		if state.Off(node) || p.hasFound(notListed, notLoaded) {
+			continue
+		}
+		saved, err := p.outputOn(node, "nft", "list", "ruleset")
+		if err != nil {
+			p.report(violation{symptom: notListed, details: fmt.Sprintf("on %s: %v", node, err)})
+			continue
+		}
+		boot := exec.CommandContext(p.Context(), "unshare", "--net", "sh", "-ec", "ip link add eth0 type veth peer name mgmt0; nft -f -")
+		boot.Stdin = bytes.NewReader(saved)
+		if _, err := output(boot); err != nil {
+			p.report(violation{symptom: notLoaded, details: fmt.Sprintf("the rules of %s, in a new namespace: %v", node, err)})
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package histories
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"heraldlb.io/herald/e2etest/histories/plan"
+	"heraldlb.io/herald/internal/cli/report"
+	"heraldlb.io/herald/internal/service"
+)
+
+// reportsFollow limits the time until Herald's reports are true. Speakers try each address every 10 s and need 5 s for a
+// verdict, and another controller may have to take the lead first.
+const reportsFollow = 35 * time.Second
+
+// judgeTruth finds reports that disagree with what the clients see.
+func (p *player) judgeTruth(state plan.State) {
+	if !state.Reports() || p.hasFound(falseAlarm, unreported) {
+		return
+	}
+	err := p.within(reportsFollow, func(ctx context.Context) error { return p.compareReports(ctx, state) })
+	var v violation
+	if errors.As(err, &v) {
+		p.report(v)
+		return
+	}
+	p.check(err)
+}
+
+// compareReports returns a violation if heraldctl status, heraldctl doctor or the condition Reachable of a Service disagrees with
+// the clients.
+func (p *player) compareReports(ctx context.Context, state plan.State) error {
+	p.clients.forgetNeighbors()
+	failed := p.clients.try(ctx)
+	var status report.Status
+	if err := p.readJSON(ctx, "status", &status); err != nil {
+		return err
+	}
+	for _, s := range p.services {
+		claims := []claim{claimOfStatus(status, s)}
+		if state.Controls() {
+			svc, err := p.kube.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, s.Name, metav1.GetOptions{})
+			if err != nil {
+				return err
+			}
+			claims = append(claims, claimOfCondition(svc))
+		}
+		for _, c := range claims {
+			if err := p.compare(s, c, failed); err != nil {
+				return err
+			}
+		}
+	}
+	return p.compareDoctor(ctx, state, status.Verdict.Text, len(failed) > 0)
+}
+
+// claim is what one of Herald's reports says of a Service. If it does not know, it is neither fine nor an alarm.
+type claim struct {
+	fine, alarm bool
+	text        string
+}
+
+func claimOfStatus(status report.Status, s loadBalancer) claim {
+	text := fmt.Sprintf("heraldctl status says %q", status.Verdict.Text)
+	for _, c := range status.Causes {
+		// Egress without the container is a problem of the Service, but not of its clients.
+		if slices.Contains(c.Affected, "default/"+s.Name) && c.Reason != service.ReasonEgressIncomplete {
+			return claim{alarm: true, text: fmt.Sprintf("%s, %s: %s", text, c.Reason, c.Message)}
+		}
+	}
+	return claim{fine: true, text: text}
+}
+
+func claimOfCondition(svc *corev1.Service) claim {
+	c := meta.FindStatusCondition(svc.Status.Conditions, service.ConditionReachable)
+	if c == nil {
+		return claim{text: "it has no condition Reachable"}
+	}
+	text := fmt.Sprintf("its condition Reachable is %s, %s: %s", c.Status, c.Reason, c.Message)
+	return claim{fine: c.Status == metav1.ConditionTrue, alarm: c.Status == metav1.ConditionFalse, text: text}
+}
+
+// compare returns a violation if a claim about a Service is false. Herald need not know of addresses that it cannot try: those of
+// IPv6 with BGP, because the session with the lab's router uses IPv4.
+func (p *player) compare(s loadBalancer, c claim, failed failures) error {
+	tried := slices.DeleteFunc(slices.Clone(s.addrs), func(a netip.Addr) bool { return p.BGP && a.Is6() })
+	mustKnow := len(tried) == len(s.addrs)
+	if failed.of(s.addrs) == nil && (c.alarm || mustKnow && !c.fine) {
+		return violation{symptom: falseAlarm, service: s.Service, details: fmt.Sprintf("all clients reach %s, but %s", s.Name, c.text)}
+	}
+	if err := failed.of(tried); err != nil && c.fine {
+		return violation{symptom: unreported, service: s.Service, details: fmt.Sprintf("%s: %v, but %s", s.Name, err, c.text)}
+	}
+	return nil
+}
+
+// compareDoctor checks that heraldctl doctor prints the verdict of status while clients fail, and that none of its checks fails
+// while the cluster has no fault.
+func (p *player) compareDoctor(ctx context.Context, state plan.State, verdict string, failing bool) error {
+	if failing {
+		out, err := p.heraldctl(ctx, "doctor")
+		if err != nil && !errors.Is(err, errAttention) {
+			return err
+		}
+		if headline, _, _ := bytes.Cut(out, []byte("\n")); !bytes.Contains(headline, []byte(verdict)) {
+			return violation{symptom: unreported, details: fmt.Sprintf("heraldctl status says %q, but doctor %q", verdict, headline)}
+		}
+	}
+	if failing || state.Disturbed() {
+		return nil
+	}
+	var checks []report.Check
+	if err := p.readJSON(ctx, "doctor", &checks); err != nil {
+		return err
+	}
+	for _, c := range checks {
+		if c.Verdict == report.VerdictFailed {
+			return violation{symptom: falseAlarm, details: fmt.Sprintf("nothing is broken, but the check %s of heraldctl doctor fails: %+v", c.ID, c.Findings)}
+		}
+	}
+	return nil
+}
+
+// readJSON reads the output of a command of heraldctl.
+func (c *cluster) readJSON(ctx context.Context, command string, into any) error {
+	out, err := c.heraldctl(ctx, command, "--output", "json")
+	if err != nil && !errors.Is(err, errAttention) {
+		return err
+	}
+	return json.Unmarshal(out, into)
+}

@@ -1,0 +1,81 @@
+package histories
+
+import (
+	"slices"
+	"testing"
+
+	"heraldlb.io/herald/e2etest/histories/plan"
+)
+
+// knownFault is a fault of the steering container that histories are expected to find.
+type knownFault struct {
+	letter string
+	what   string
+	// seed is a history that always shows the fault. It is 0 if the fault depends on a race.
+	seed uint64
+	// explains reports whether a violation after a step looks like the fault. It also hides other faults that look alike.
+	explains func(v violation, step plan.Step, c plan.Cluster) bool
+}
+
+// knownFaults is the table of expected failures. When you have fixed a fault, its seed fails until you delete its row. A violation
+// counts for the first row that explains it.
+var knownFaults = []knownFault{
+	{"E", "nft cannot list or load Herald's tables", 11,
+		func(v violation, _ plan.Step, _ plan.Cluster) bool { return v.is(notListed, notLoaded) }},
+	{"F", "the return path relays packets for the node itself: storms and false alarms", 6,
+		func(v violation, _ plan.Step, c plan.Cluster) bool {
+			return c.TwoNetworks && (v.is(noisy, falseAlarm) || v.is(unreported) && v.service == plan.Service{})
+		}},
+	{"B", "old entries capture new connections from the same port", 6,
+		func(v violation, _ plan.Step, _ plan.Cluster) bool { return v.reusedPort && v.is(hangs, reset) }},
+	{"L", "a node that has lost only the clients' network is still asked: its connections hang", 5,
+		func(v violation, step plan.Step, c plan.Cluster) bool {
+			return c.TwoNetworks && step.After.Has(plan.PullCable) && v.is(hangs)
+		}},
+	{"G", "a container that hangs counts as working", 11,
+		func(v violation, step plan.Step, _ plan.Cluster) bool {
+			return step.Before.Frozen(plan.Steering) && v.is(hangs, reset, notServed, unreported)
+		}},
+	{"A", "a search that finds nothing ends on any node: connections hang, or are not picked up", 21,
+		func(v violation, step plan.Step, _ plan.Cluster) bool {
+			return v.service.Local && !step.Planned() && (v.is(hangs) || v.is(reset) && step.Kind == plan.FlushConntrack)
+		}},
+	{"C", "nodes without working rules are asked as if they had them", 2,
+		func(v violation, step plan.Step, _ plan.Cluster) bool {
+			mixed := step.Kind == plan.AddContainer || step.Kind == plan.RemoveContainer
+			return (mixed || step.Before.Frozen(plan.Speaker)) && v.is(hangs, reset)
+		}},
+	{"M", "while a partition heals, connections of nodes that were never cut off are reset", 0,
+		func(v violation, step plan.Step, _ plan.Cluster) bool {
+			return step.Ends && step.Disconnects() && v.service.AllNodes && v.is(reset)
+		}},
+}
+
+// seedsOfKnownFaults returns the seeds of the table, each once.
+func seedsOfKnownFaults() (seeds []uint64) {
+	for _, f := range knownFaults {
+		if f.seed != 0 && !slices.Contains(seeds, f.seed) {
+			seeds = append(seeds, f.seed)
+		}
+	}
+	return seeds
+}
+
+// checkKnown fails the test for each violation that no known fault explains, and for each known fault that its seed does not show.
+func checkKnown(t *testing.T, h plan.History, found []violation) {
+	steps, shown := h.Steps(), map[string]bool{}
+	for _, v := range found {
+		i := slices.IndexFunc(knownFaults, func(f knownFault) bool { return f.explains(v, steps[v.event-1], h.Cluster) })
+		if i < 0 {
+			t.Error(v)
+			continue
+		}
+		shown[knownFaults[i].letter] = true
+		t.Logf("known fault %s: %v", knownFaults[i].letter, v)
+	}
+	for _, f := range knownFaults {
+		if f.seed == h.Seed && f.seed != 0 && !shown[f.letter] {
+			t.Errorf("seed %d no longer shows fault %s (%s): if it is fixed, delete its row from knownFaults", h.Seed, f.letter, f.what)
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package plan
+
+import "slices"
+
+// Outcome is how a connection has passed an event. A greater one is better.
+type Outcome int
+
+const (
+	Corrupted Outcome = iota // it has delivered other data than was sent
+	Hangs                    // the client waits, and learns nothing
+	Reset                    // the client has learned that it has ended
+	Alive
+)
+
+func (o Outcome) String() string { return [...]string{"corrupted", "hanging", "reset", "alive"}[o] }
+
+// Use is what a client does with a connection.
+type Use string
+
+const (
+	Idle       Use = "idle"         // it sends nothing until the cluster has settled
+	Busy       Use = "busy"         // it sends all the time
+	HalfClosed Use = "half-closed"  // it has closed its direction, and receives a stream
+	Fresh      Use = "newly opened" // it connects during the event
+	ReusedPort Use = "reused port"  // it is idle, and its last connection had the same source port
+	Outgoing   Use = "outgoing"     // it is a pod, and sends to a server outside all the time
+)
+
+// Connection is what was observed of a TCP connection.
+type Connection struct {
+	Service Service
+	Use     Use
+	// Node is the node that serves it: the one whose kube-proxy chose the pod. PodNode is the node of the pod.
+	Node, PodNode string
+	// Entries are all nodes to which the network has sent packets of the client. Without the container, a connection
+	// survives only while this is one node.
+	Entries []string
+}
+
+// Least returns the worst outcome that a connection may have after the step.
+func (s Step) Least(c Connection) Outcome {
+	switch {
+	case !s.After.Serves():
+		return Hangs
+	case c.Use == Outgoing:
+		return s.leastOutgoing(c)
+	case s.survives(c):
+		return Alive
+	case s.mayHang(c):
+		return Hangs
+	}
+	return Reset
+}
+
+// leastOutgoing is Least for a connection from a pod. Without the container, it depends on no other node.
+func (s Step) leastOutgoing(c Connection) Outcome {
+	if s.stopsPod(c.PodNode) || s.stopsNode(c.PodNode) || s.forgets(c.PodNode) || s.Kind == RemoveContainer {
+		return Hangs
+	}
+	return Alive
+}
+
+// survives reports whether a connection must be alive.
+func (s Step) survives(c Connection) bool {
+	if s.stopsPod(c.PodNode) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) {
+		return false
+	}
+	if s.breaksNothing() {
+		return true
+	}
+	if len(c.Entries) != 1 || s.stopsNode(c.Entries[0]) {
+		return false
+	}
+	switch {
+	case s.Kind == RemoveContainer: // nothing passes packets to another node any more
+		return c.Node == c.Entries[0]
+	case s.forgets(c.Node): // the kernel picks a connection up if the client sends first, and there is one pod to choose
+		return c.Use == Idle && c.Service.Local && !c.Service.AllNodes
+	}
+	return true
+}
+
+// breaksNothing reports whether connections survive the step even if addresses move. The steering container promises that
+// for planned events, while the running nodes have no fault. It is also so if only the container fails, which is no event
+// at all without it.
+func (s Step) breaksNothing() bool {
+	if !s.Before.Container || !s.After.Container {
+		return false
+	}
+	harmless := s.Planned() || s.Process == Steering && !s.Ends
+	return harmless && !slices.ContainsFunc(s.Before.Faults, func(f Event) bool { return !f.is(Drain, PowerFailure) })
+}
+
+// mayHang reports whether a connection that breaks can also hang without the container.
+func (s Step) mayHang(c Connection) bool {
+	switch {
+	case c.Use == ReusedPort: // a node still has the last connection in its table
+		return true
+	case s.freezesPod(c.PodNode):
+		return true
+	case c.Service.Local:
+		return false
+	case c.Node != c.PodNode && s.stopsNode(c.PodNode): // its node goes on to send packets there
+		return true
+	}
+	// The next node can choose a pod that is gone but still an endpoint.
+	return c.Use != Idle && slices.ContainsFunc(s.Before.Pods, s.stopsNode)
+}
+
+// events returns the event of the step, and the faults that were in force when it happened.
+func (s Step) events() []Event { return append([]Event{s.Event}, s.Before.Faults...) }
+
+// stopsNode reports whether a node forwards no traffic of Services at some time during the step.
+func (s Step) stopsNode(node string) bool {
+	return slices.ContainsFunc(s.events(), func(e Event) bool { return e.on(node) && (e.Disconnects() || e.Kind == FlushRuleset) })
+}
+
+// stopsPod reports whether the pod on a node ends or is frozen.
+func (s Step) stopsPod(node string) bool {
+	return slices.ContainsFunc(s.events(), func(e Event) bool { return e.on(node) && (e.Kind == MovePod || e.Process == App) })
+}
+
+func (s Step) freezesPod(node string) bool {
+	return slices.ContainsFunc(s.After.Faults, func(f Event) bool { return f.on(node) && f.Process == App })
+}
+
+// forgets reports whether a node loses its table of connections.
+func (s Step) forgets(node string) bool { return s.Kind == FlushConntrack && s.on(node) }

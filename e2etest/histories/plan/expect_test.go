@@ -1,0 +1,61 @@
+package plan
+
+import "testing"
+
+func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
+	on := func(kind Kind, nodes ...string) Event { return Event{Kind: kind, Nodes: nodes} }
+	frozen := func(p Process, nodes ...string) Event { return Event{Kind: Freeze, Process: p, Nodes: nodes} }
+	// The pods are on n1 and n2.
+	local := func(use Use, entries ...string) Connection {
+		return Connection{Service: Service{Local: true}, Use: use, Node: "n1", PodNode: "n1", Entries: entries}
+	}
+	cluster := func(use Use, node, podNode string, entries ...string) Connection {
+		return Connection{Use: use, Node: node, PodNode: podNode, Entries: entries}
+	}
+	fromPod := Connection{Use: Outgoing, Node: "n1", PodNode: "n1"}
+	for _, tc := range []struct {
+		name          string
+		events        []Event // the last one is judged
+		c             Connection
+		without, with Outcome // the container
+	}{
+		{"the address moves", []Event{{Kind: Move, To: "n2"}}, local(Idle, "n1", "n2"), Reset, Alive},
+		{"it moves while another node is off", []Event{on(PowerFailure, "n3"), {Kind: Move, To: "n2"}}, local(Busy, "n1", "n2"), Reset, Alive},
+		{"it moves while a speaker is frozen", []Event{frozen(Speaker, "n3"), {Kind: Move, To: "n2"}}, local(Idle, "n1", "n2"), Reset, Reset},
+		{"it moves to a node that may know the port", []Event{{Kind: Move, To: "n2"}}, local(ReusedPort, "n1", "n2"), Hangs, Alive},
+		{"its node is drained", []Event{on(Drain, "n1")}, local(HalfClosed, "n1", "n2"), Reset, Alive},
+		{"the speakers are updated", []Event{{Kind: RollingUpdate}}, local(Idle, "n1"), Alive, Alive},
+		{"its pod moves", []Event{{Kind: MovePod, Nodes: []string{"n1"}, To: "n3"}}, local(Idle, "n1"), Reset, Reset},
+		{"another node dies", []Event{on(PowerFailure, "n2")}, local(Idle, "n1"), Alive, Alive},
+		{"its node dies", []Event{on(PowerFailure, "n1")}, local(Busy, "n1", "n2"), Reset, Reset},
+		{"all nodes with pods die", []Event{on(PowerFailure, "n1"), on(PowerFailure, "n2")}, local(Idle, "n1"), Hangs, Hangs},
+		{"only the node of its pod dies", []Event{on(PowerFailure, "n2")}, cluster(Idle, "n3", "n2", "n3"), Hangs, Hangs},
+		{"its node dies, and the next may choose the dead pod", []Event{on(PowerFailure, "n1")}, cluster(Busy, "n1", "n2", "n1", "n3"), Hangs, Hangs},
+		{"its node dies, and it sends later", []Event{on(PowerFailure, "n1")}, cluster(Idle, "n1", "n1", "n1", "n3"), Reset, Reset},
+		{"its node forgets it, and has one pod", []Event{on(FlushConntrack, "n1")}, local(Idle, "n1"), Alive, Alive},
+		{"its node forgets it, and has a choice", []Event{on(FlushConntrack, "n3")}, cluster(Idle, "n3", "n1", "n3"), Reset, Reset},
+		{"a node has lost its rules", []Event{on(FlushRuleset, "n3")}, local(Idle, "n1"), Hangs, Hangs},
+		{"a frozen kube-proxy misses a death", []Event{frozen(KubeProxy, "n3"), on(PowerFailure, "n2")}, cluster(Idle, "n3", "n1", "n3"), Hangs, Hangs},
+		{"it comes from a pod, and another node dies", []Event{on(PowerFailure, "n2")}, fromPod, Alive, Alive},
+	} {
+		for container, want := range map[bool]Outcome{false: tc.without, true: tc.with} {
+			steps := History{Start: State{Container: container, Pods: []string{"n1", "n2"}}, Events: tc.events}.Steps()
+			if got := steps[len(steps)-1].Least(tc.c); got != want {
+				t.Errorf("%s, container %v: at least %v, want %v", tc.name, container, got, want)
+			}
+		}
+	}
+}
+
+// Without the container, these events do not happen.
+func TestFailureOfTheContainerExcusesNothing(t *testing.T) {
+	freeze := Event{Kind: Freeze, Process: Steering, Nodes: []string{"n1", "n2"}}
+	death := Event{Kind: PowerFailure, Nodes: []string{"n2"}}
+	steps := History{Start: State{Container: true, Pods: []string{"n1", "n2"}}, Events: []Event{freeze, {Kind: Wait}, death}}.Steps()
+	for _, s := range steps {
+		c := Connection{Service: Service{Local: true}, Use: Idle, Node: "n1", PodNode: "n1", Entries: []string{"n1"}}
+		if got := s.Least(c); got != Alive || !s.After.Serves() {
+			t.Errorf("%v: a connection is at least %v, and new ones are served: %v", s.Event, got, s.After.Serves())
+		}
+	}
+}

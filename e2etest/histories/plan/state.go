@@ -1,0 +1,87 @@
+package plan
+
+import "slices"
+
+// controllerNodes are the nodes on which a light lab starts the two controllers.
+var controllerNodes = []string{"n1", "n2"}
+
+// State is the state of the cluster between two events.
+type State struct {
+	Container bool     // the speakers' pods have the steering container
+	Pods      []string // the nodes that have a pod of the Services, one each
+	Faults    []Event  // that are in force, including drains
+
+	// stale: endpoints have changed, and a frozen process does not know that.
+	stale bool
+}
+
+// after returns the state after an event.
+func (s State) after(e Event) State {
+	switch {
+	case e.Ends:
+		s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f Event) bool {
+			return f.Kind == e.Kind && f.Process == e.Process && slices.Equal(f.Nodes, e.Nodes)
+		})
+	case e.lasts():
+		s.Faults = append(slices.Clone(s.Faults), e)
+	case e.Kind == MovePod:
+		s.Pods = append(slices.DeleteFunc(slices.Clone(s.Pods), e.on), e.To)
+	case e.is(AddContainer, RemoveContainer):
+		s.Container = e.Kind == AddContainer
+	}
+	changesEndpoints := e.Kind == MovePod || e.Disconnects() || e.Process == App || e.Process == Kubelet
+	s.stale = (s.stale || changesEndpoints) && (s.Frozen(Speaker) || s.Frozen(KubeProxy) || s.Frozen(APIServer))
+	return s
+}
+
+// Has reports whether a fault of one of these kinds is in force.
+func (s State) Has(kinds ...Kind) bool {
+	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.is(kinds...) })
+}
+
+// Disturbed reports whether a fault other than a drain is in force.
+func (s State) Disturbed() bool {
+	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind != Drain })
+}
+
+// Frozen reports whether a process is frozen on any node.
+func (s State) Frozen(p Process) bool {
+	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Process == p })
+}
+
+// Off reports whether a node has no power.
+func (s State) Off(node string) bool {
+	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind == PowerFailure && f.on(node) })
+}
+
+// disconnected reports whether a node is off a network.
+func (s State) disconnected(node string) bool {
+	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Disconnects() && f.on(node) })
+}
+
+// faultless reports whether a node has no fault. It can be drained.
+func (s State) faultless(node string) bool {
+	return !slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind != Drain && f.on(node) })
+}
+
+// Sound reports whether a node has no fault that a cluster without the steering container would have.
+func (s State) Sound(node string) bool {
+	return !slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind != Drain && f.Process != Steering && f.on(node) })
+}
+
+// Serves reports whether a cluster without the steering container serves all new connections, once it has settled. It
+// does not notice that a node has lost kube-proxy's rules, and both sides of a split attract clients.
+func (s State) Serves() bool {
+	return slices.ContainsFunc(s.Pods, s.Sound) && !s.stale && !s.Has(FlushRuleset, Split)
+}
+
+// Reports reports whether heraldctl can know what clients see. One side of a split cannot reach the API server.
+func (s State) Reports() bool { return !s.Frozen(APIServer) && !s.Has(Split) }
+
+// Controls reports whether a controller runs, which writes the conditions of Services.
+func (s State) Controls() bool {
+	return slices.ContainsFunc(controllerNodes, func(node string) bool {
+		frozen := slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Process == Controller && f.on(node) })
+		return !frozen && !s.disconnected(node)
+	})
+}

@@ -1,0 +1,97 @@
+package histories
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"heraldlb.io/herald/e2etest/histories/plan"
+)
+
+// symptom is a kind of violation.
+type symptom string
+
+const (
+	hangs      symptom = "connections hang"
+	reset      symptom = "connections are reset"
+	corrupted  symptom = "connections deliver wrong data"
+	notServed  symptom = "new connections fail"
+	falseAlarm symptom = "false alarm"
+	unreported symptom = "a failure is not reported"
+	noisy      symptom = "the idle cluster is not quiet"
+	notListed  symptom = "nft cannot list the rules"
+	notLoaded  symptom = "nft cannot load its own listing"
+)
+
+// violation is what a judge has found.
+type violation struct {
+	symptom    symptom
+	service    plan.Service // the zero Service if it is about none
+	reusedPort bool         // it is about connections from source ports that were used before
+	details    string
+	event      int // after which it was found, counted from 1
+}
+
+func (v violation) Error() string {
+	return fmt.Sprintf("after event %d: %s: %s", v.event, v.symptom, v.details)
+}
+
+func (v violation) is(symptoms ...symptom) bool { return slices.Contains(symptoms, v.symptom) }
+
+// player plays one history.
+type player struct {
+	*cluster
+	clients    *clients
+	quiet      float64 // frames per second before the history
+	event      int     // the number of the current one
+	violations []violation
+}
+
+// play plays a history on a lab of its own, and returns what the judges have found.
+func play(t *testing.T, root string, h plan.History) []violation {
+	t.Logf("%vTo repeat it, as root: make histories HISTORIES='-seeds %d -run %s'", h, h.Seed, t.Name())
+	c := startCluster(t, root, h)
+	p := &player{cluster: c, clients: startClients(c)}
+	p.quiet = p.frameRate(2 * glance) // before any client has sent, which is enough to cause some faults
+	if p.waitUntilServed(h.Start); len(p.violations) > 0 {
+		t.Fatalf("the history cannot begin: %v", p.violations)
+	}
+	p.until(func(context.Context) error { return p.clients.connect(h.Start) })
+	for i, step := range h.Steps() {
+		p.event = i + 1
+		p.playStep(step, p.event == len(h.Events))
+	}
+	return p.violations
+}
+
+// playStep makes an event happen while the clients are busy, asks the judges, and opens the connections for the next event.
+func (p *player) playStep(step plan.Step, last bool) {
+	p.Logf("%s event %d, with %d connections: %s", time.Now().UTC().Format(time.TimeOnly), p.event, len(p.clients.all()), step.Event)
+	stop := p.clients.keepBusy()
+	p.perform(step)
+	p.judgeConnections(step)
+	stop()
+	idle := glance
+	if last { // no later event would show what the speakers' next attempts cause
+		idle = round
+	}
+	p.judgeQuiet(step.After, idle)
+	p.judgeTruth(step.After)
+	p.judgeNeighbors(step.After)
+	if !last {
+		_ = p.clients.connect(step.After) // the judges have found out whether new connections work
+	}
+}
+
+func (p *player) report(v violation) {
+	v.event = p.event
+	p.violations = append(p.violations, v)
+}
+
+// hasFound reports whether a judge has found one of some symptoms. Those that last are reported once in a history, because to
+// find them again would cost the judge's whole patience after each event.
+func (p *player) hasFound(symptoms ...symptom) bool {
+	return slices.ContainsFunc(p.violations, func(v violation) bool { return v.is(symptoms...) })
+}

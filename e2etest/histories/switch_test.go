@@ -1,0 +1,89 @@
+package histories
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"heraldlb.io/herald/e2etest/app"
+	"heraldlb.io/herald/e2etest/lab"
+)
+
+// switchRules count the frames that enter the switches, and record to which MAC address the packets of each held connection are
+// sent. The source port identifies a connection.
+//
+// They also limit the rate of each flow of a Service, after counting it. Clients stay far below that limit. Without it, packets
+// that multiply in one lab take both cores, and the judges of all other labs find what is not there.
+const switchRules = `table bridge histories {
+	counter frames {
+	}
+	set entries {
+		type inet_service . ether_addr
+		flags dynamic
+		size 65535
+	}
+	set flows {
+		typeof iif . th sport . th dport
+		flags dynamic, timeout
+		timeout 2s
+		size 65535
+	}
+	chain limited {
+		update @flows { iif . th sport . th dport limit rate over 200/second burst 100 packets } drop
+	}
+	chain prerouting {
+		type filter hook prerouting priority -300
+		counter name frames
+		iifname { %[1]q, %[2]q } tcp dport { %[3]d, %[4]d } add @entries { tcp sport . ether daddr }
+		meta l4proto { tcp, udp } th sport { 80, %[3]d, %[4]d } goto limited
+		meta l4proto { tcp, udp } th dport { 80, %[3]d, %[4]d } goto limited
+	}
+}`
+
+var switchTable = &nftables.Table{Name: "histories", Family: nftables.TableFamilyBridge}
+
+// switches observes the lab's switches. Unlike Herald's reports or queries by ARP, they show what really happened, and looking
+// at them changes nothing.
+type switches struct{ *cluster }
+
+func watchSwitches(c *cluster) switches {
+	c.run(lab.Switch, "nft", fmt.Sprintf(switchRules, lab.Client, lab.Router, app.EchoPort, app.StreamPort))
+	return switches{c}
+}
+
+// frames returns how many frames have entered the switches.
+func (s switches) frames() (n uint64) {
+	s.check(s.lab.InNet(lab.Switch, func() error {
+		counters, err := new(nftables.Conn).GetNamedObjects(switchTable)
+		for _, c := range counters {
+			n += c.(*nftables.NamedObj).Obj.(*expr.Counter).Packets
+		}
+		return err
+	}))
+	return n
+}
+
+// takeEntries returns the nodes to which clients' packets were sent since the last call, by source port.
+func (s switches) takeEntries() map[uint16][]string {
+	var elements []nftables.SetElement
+	s.check(s.lab.InNet(lab.Switch, func() (err error) {
+		conn, set := new(nftables.Conn), &nftables.Set{Table: switchTable, Name: "entries"}
+		if elements, err = conn.GetSetElements(set); err != nil {
+			return err
+		}
+		conn.FlushSet(set)
+		return conn.Flush()
+	}))
+	entries := map[uint16][]string{}
+	for _, e := range elements {
+		port, mac := binary.BigEndian.Uint16(e.Key), net.HardwareAddr(e.Key[4:10]) // each part is padded to four bytes
+		if host := s.lab.HostOf(mac.String()); slices.Contains(s.Nodes, host) {
+			entries[port] = append(entries[port], host)
+		}
+	}
+	return entries
+}
