@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"heraldlb.io/herald/e2etest/histories/plan"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/probe"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -25,6 +27,9 @@ func (c *cluster) perform(step plan.Step) {
 		c.end(step.Event)
 	} else {
 		c.begin(step)
+	}
+	if step.Ends && step.Disconnects() && step.After.Serves() {
+		c.each(step.Event, c.knowsEndpoints)
 	}
 	if !step.After.Disturbed() {
 		c.waitForHerald()
@@ -98,7 +103,7 @@ func (c *cluster) end(e plan.Event) {
 }
 
 // each calls a function with each target of an event, as the lab names them: n1, n1/speaker or apiserver. It repeats a call
-// that fails, because a container may still be restarting after an earlier event.
+// until it succeeds. For example, a container may still be restarting after an earlier event.
 func (c *cluster) each(e plan.Event, do func(ctx context.Context, target string) error) {
 	c.Helper()
 	var targets []string
@@ -198,6 +203,25 @@ func (c *cluster) waitForPods(nodes []string) {
 		}
 		return nil
 	})
+}
+
+// knowsEndpoints returns an error while a node's kube-proxy sends connections to pods that are gone. After a partition, it learns of
+// them only when TCP repeats what the API server has sent.
+func (c *cluster) knowsEndpoints(ctx context.Context, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	svc, err := c.kube.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, c.Services[0].Name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	var connections group
+	for range rounds * attempts {
+		connections.run(func() error {
+			_, err := probe.Once(ctx, c.lab.Dialer(node), "tcp", net.JoinHostPort(svc.Spec.ClusterIP, "80"), probe.HTTP)
+			return err
+		})
+	}
+	return connections.wait()
 }
 
 func (c *cluster) waitForHerald() {

@@ -14,9 +14,12 @@ const (
 	glance = 2 * time.Second
 	// round is longer than the interval in which speakers try the addresses, which causes bursts.
 	round = 11 * time.Second
-	// louder is how many times as many frames as before the history an idle cluster may send. Speakers try addresses more often
-	// while some are not reached, and ask for members that are gone.
-	louder = 3
+	// louder is how many times as many frames as before the history an idle cluster may send. Speakers ask for members that are
+	// gone, and the ends of broken connections repeat their packets.
+	louder = 2
+	// burst is how many frames per second it may send in addition. Speakers try addresses more often after a change, and one
+	// attempt from three nodes to six addresses takes about as many.
+	burst = 400
 )
 
 // frameRate returns how many frames enter the switches per second, while the clients send nothing.
@@ -32,11 +35,11 @@ func (p *player) judgeQuiet(state plan.State, d time.Duration) {
 	if state.Has(plan.FlushRuleset) || p.hasFound(noisy) {
 		return
 	}
-	rate := p.frameRate(d)
-	if rate > louder*p.quiet && d < round {
+	rate, limit := p.frameRate(d), louder*p.quiet+burst
+	if rate > limit && d < round {
 		rate = p.frameRate(round)
 	}
-	if rate > louder*p.quiet {
+	if rate > limit {
 		p.report(violation{symptom: noisy, details: fmt.Sprintf("%.0f frames per second, and %.0f before the history", rate, p.quiet)})
 	}
 }

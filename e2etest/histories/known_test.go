@@ -34,7 +34,7 @@ var knownFaults = []knownFault{
 		}},
 	{"G", "a container that hangs counts as working", 11,
 		func(v violation, step plan.Step, _ plan.Cluster) bool {
-			return step.Before.Frozen(plan.Steering) && v.is(hangs, reset, notServed, unreported)
+			return step.Before.Frozen(plan.Steering) && v.is(hangs, reset, notServed, falseAlarm, unreported)
 		}},
 	{"A", "a search that finds nothing ends on any node: connections hang, or are not picked up", 21,
 		func(v violation, step plan.Step, _ plan.Cluster) bool {
@@ -45,9 +45,9 @@ var knownFaults = []knownFault{
 			mixed := step.Kind == plan.AddContainer || step.Kind == plan.RemoveContainer
 			return (mixed || step.Before.Frozen(plan.Speaker)) && v.is(hangs, reset)
 		}},
-	{"M", "while a partition heals, connections of nodes that were never cut off are reset", 0,
+	{"M", "while a partition heals, connections of nodes that were never cut off break", 0,
 		func(v violation, step plan.Step, _ plan.Cluster) bool {
-			return step.Ends && step.Disconnects() && v.service.AllNodes && v.is(reset)
+			return step.Ends && step.Disconnects() && v.service.AllNodes && v.is(hangs, reset)
 		}},
 }
 

@@ -103,8 +103,8 @@ func (s Step) mayHang(c Connection) bool {
 	case c.Node != c.PodNode && s.stopsNode(c.PodNode): // its node goes on to send packets there
 		return true
 	}
-	// The next node can choose a pod that is gone but still an endpoint.
-	return c.Use != Idle && slices.ContainsFunc(s.Before.Pods, s.stopsNode)
+	// The next node can choose a pod that is gone. It is still an endpoint, or that node has just returned with old endpoints.
+	return c.Use != Idle && (slices.ContainsFunc(s.Before.Pods, s.stopsNode) || s.Ends && s.Disconnects())
 }
 
 // events returns the event of the step, and the faults that were in force when it happened.
