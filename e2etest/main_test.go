@@ -59,9 +59,11 @@ var onContainers = map[string]string{
 
 var part = flag.String("part", "", "run one part of the tests: containers, on a cluster like k3s', or light or timers, on a light lab")
 
-// withTimers contains tests that mostly wait for Herald's timers. Their cluster is idle, so it can run beside the others.
+// withTimers contains tests that mostly wait for timers. Their cluster is idle, so it can run beside the others.
 var withTimers = []string{
 	"TestNodeProblems",
+	"TestPodsAreReadyAfterReconnect",
+	"TestPodsAreReadyAgainAfterAnOutageOfTheAPIServer",
 	"TestServicesFollowTheProvidersPrefix",
 }
 
