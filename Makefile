@@ -121,7 +121,7 @@ CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/net
 TOOLS = charts|config/crd|config/monitoring|e2etest/browser|internal/tools/oci/mk(images|release)
 UNIT = $$($(GO) list ./... | grep -v -x -E 'heraldlb.io/herald/($(CLUSTER))')
 # Pure packages (docs/architecture.md) have no goroutines, in which alone the race detector finds anything.
-PURE = api/v1beta1|internal/(cli/migrate|cluster|config|election|ipam|network|planner(/owner|/routes|/serving)?|reports|service|steering)
+PURE = api/v1beta1|internal/(cli/migrate|cluster|config|election|ipam|network|planner(/owner|/routes|/serving)?|reports|ruleset|service|steering)
 
 # Many packages wait more than they work, for sockets, routers and timers: more of them run at once than there are cores. `make lint` vets them.
 .PHONY: unit
