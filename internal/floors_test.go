@@ -26,8 +26,10 @@ var floors = [][]string{
 	{"internal/controlplane"},
 	{"internal/controller", "internal/outage", "internal/speaker"},
 	{"internal/ipam", "internal/planner", "internal/gossip", "internal/layer2", "internal/bgp", "internal/kube", "internal/kube/kubetest", "internal/kube/leader", "internal/kubeproxy", "internal/ping", "internal/reach", "internal/steering/agent", "internal/steering/nft", "internal/cli/migrate"},
-	{"internal/planner/owner", "internal/planner/routes", "internal/planner/serving"},
-	{"internal/steering", "internal/netfilter", "internal/cluster", "internal/reports", "internal/cluster/clustertest", "internal/planner/plannertest"},
+	{"internal/planner/owner", "internal/planner/routes", "internal/planner/serving",
+		"internal/steering/rules", "internal/steering/conntrack", "internal/steering/proxy"},
+	{"internal/steering", "internal/netfilter", "internal/cluster", "internal/reports",
+		"internal/cluster/clustertest", "internal/planner/plannertest"},
 	{"internal/network", "internal/ruleset"},
 	{"internal/bgp/bfd", "internal/bgp/unnumbered", "internal/config", "internal/service", "internal/election"},
 	{"api/v1beta1"},
@@ -42,7 +44,10 @@ var helpers = []string{"internal/kube/kubetest", "internal/cluster/clustertest",
 var anywhere = []string{"internal/cmdline", "internal/idle", "internal/metrics", "internal/privilege", "internal/probe", "internal/sockets", "internal/watchdog"}
 
 // pure are the packages that decide: no API client, no socket, no network library, in their own code or below it.
-var pure = []string{"internal/config", "internal/service", "internal/election", "internal/network", "internal/ruleset", "internal/steering", "internal/cluster", "internal/reports", "internal/planner", "internal/planner/owner", "internal/planner/routes", "internal/planner/serving", "internal/ipam", "internal/cli/migrate", "internal/text", "api/v1beta1"}
+var pure = []string{"internal/config", "internal/service", "internal/election", "internal/network", "internal/ruleset",
+	"internal/steering", "internal/steering/rules", "internal/cluster", "internal/reports", "internal/planner",
+	"internal/planner/owner", "internal/planner/routes", "internal/planner/serving", "internal/ipam", "internal/cli/migrate",
+	"internal/text", "api/v1beta1"}
 
 // impure are the import paths, with all below them, that no pure package may reach.
 var impure = []string{

@@ -2746,7 +2746,7 @@ spec:
                 x-kubernetes-list-type: atomic
               connections:
                 description: |-
-                  connections is the number of established TCP connections to Service addresses that the node still serves while it
+                  connections is the number of open TCP connections to Service addresses that the node still serves while it
                   is draining. At 0, the node can be stopped without breaking one. Reported only with steering, because otherwise
                   connections break when addresses move.
                 format: int32

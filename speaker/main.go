@@ -287,10 +287,11 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 		client := agent.NewClient(p.steeringSocket, p.logger, p.reg)
 		p.running.Go(func() { client.Run(p.parts) })
 		loop.SteerBy(client)
-		last := make(chan bool, 1)
-		context.AfterFunc(ctx, func() { last <- p.cluster.SteeringEnds(p.parts, p.Namespace) }) // while the speaker leaves
+		last := sync.OnceValue(func() bool { return p.cluster.SteeringEnds(p.parts, p.Namespace) })
+		context.AfterFunc(ctx, func() { last() }) // while the speaker leaves
+		loop.SteerUntil(last)
 		p.closers = append(p.closers, func() {
-			if <-last {
+			if last() {
 				told, cancel := context.WithTimeout(p.parts, 2*time.Second)
 				defer cancel()
 				client.Remove(told)

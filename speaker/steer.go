@@ -14,7 +14,9 @@ import (
 	"heraldlb.io/herald/internal/privilege"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/agent"
+	"heraldlb.io/herald/internal/steering/conntrack"
 	"heraldlb.io/herald/internal/steering/nft"
+	"heraldlb.io/herald/internal/steering/proxy"
 )
 
 // steer changes the kernel's packet filter on behalf of the speaker in the same pod. It is a separate process because the speaker lacks the
@@ -31,7 +33,12 @@ func steer(ctx context.Context) error {
 		return fmt.Errorf("logger: %w", err)
 	}
 	level.Info(logger).Log("msg", "starting steering", "version", cmdline.Version(), "commit", cmdline.Commit())
-	k := &kernel{driver: nft.Driver{Lasting: steering.Lasting}, proxy: &nft.Proxy{Look: nft.Proxied}, returns: nft.Return{Lasting: steering.Lasting}, off: !*steers}
+	k := &kernel{
+		driver:  nft.Driver{Lasting: steering.Lasting},
+		proxy:   &proxy.Rules{Look: proxy.Find},
+		returns: nft.Return{Lasting: steering.Lasting},
+		off:     !*steers,
+	}
 	if k.off { // the container before this one may have steered
 		if err := privilege.With(privilege.NetAdmin, k.driver.Leave); err != nil {
 			level.Warn(logger).Log("msg", "tables of an earlier container may remain on this node", "err", err)
@@ -42,11 +49,12 @@ func steer(ctx context.Context) error {
 
 // kernel runs the driver's methods with the capability that they need.
 type kernel struct {
-	driver  nft.Driver
-	proxy   *nft.Proxy // nil if the node serves no Services
-	returns nft.Return
-	idle    bool // there is nothing to distribute, and driver has no tables
-	off     bool // it only returns answers
+	driver     nft.Driver
+	proxy      *proxy.Rules // nil if the node serves no Services
+	returns    nft.Return
+	unanswered conntrack.Unanswered
+	idle       bool // there is nothing to distribute, and driver has no tables
+	off        bool // it only returns answers
 }
 
 func (k *kernel) Steers() bool { return !k.off }
@@ -102,12 +110,12 @@ func (k *kernel) Renew() error {
 }
 
 func (k *kernel) Unanswered(t steering.Table) error {
-	return privilege.With(privilege.NetAdmin, func() error { return k.driver.Unanswered(t) })
+	return privilege.With(privilege.NetAdmin, func() error { return k.unanswered.Forget(t) })
 }
 
 func (k *kernel) Connections(t steering.Table) (n int, err error) {
 	err = privilege.With(privilege.NetAdmin, func() error {
-		n, err = nft.Connections(t)
+		n, err = conntrack.Connections(t)
 		return err
 	})
 	return n, err
@@ -115,7 +123,7 @@ func (k *kernel) Connections(t steering.Table) (n int, err error) {
 
 func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {
 	err = privilege.With(privilege.NetAdmin, func() error {
-		f, err = nft.Lingering(t)
+		f, err = conntrack.Lingering(t)
 		return err
 	})
 	return f, err
@@ -123,7 +131,7 @@ func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error
 
 func (k *kernel) PortUse(t steering.Table) (p steering.PortUse, err error) {
 	err = privilege.With(privilege.NetAdmin, func() error {
-		p, err = nft.PortUse(t)
+		p, err = conntrack.PortUse(t)
 		return err
 	})
 	return p, err

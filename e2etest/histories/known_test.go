@@ -20,14 +20,10 @@ type knownFault struct {
 // knownFaults is the table of expected failures. When you have fixed a fault, its seed fails until you delete its row. A violation
 // counts for the first row that explains it.
 var knownFaults = []knownFault{
-	{"E", "nft cannot list or load Herald's tables", 11,
-		func(v violation, _ plan.Step, _ plan.Cluster) bool { return v.is(notListed, notLoaded) }},
 	{"F", "the return path relays packets for the node itself: storms and false alarms", 6,
 		func(v violation, _ plan.Step, c plan.Cluster) bool {
 			return c.TwoNetworks && (v.is(noisy, falseAlarm) || v.is(unreported) && v.service == plan.Service{})
 		}},
-	{"B", "old entries capture new connections from the same port", 6,
-		func(v violation, _ plan.Step, _ plan.Cluster) bool { return v.reusedPort && v.is(hangs, reset) }},
 	{"L", "a node that has lost only the clients' network is still asked: its connections hang", 5,
 		func(v violation, step plan.Step, c plan.Cluster) bool {
 			return c.TwoNetworks && step.After.Has(plan.PullCable) && v.is(hangs)
@@ -36,14 +32,13 @@ var knownFaults = []knownFault{
 		func(v violation, step plan.Step, _ plan.Cluster) bool {
 			return step.Before.Frozen(plan.Steering) && v.is(hangs, reset, notServed, falseAlarm, unreported)
 		}},
-	{"A", "a search that finds nothing ends on any node: connections hang, or are not picked up", 21,
-		func(v violation, step plan.Step, _ plan.Cluster) bool {
-			return v.service.Local && !step.Planned() && (v.is(hangs) || v.is(reset) && step.Kind == plan.FlushConntrack)
+	{"N", "the return path sends answers to a node that has lost its rules, whose kernel then tracks the connection backwards", 0,
+		func(v violation, step plan.Step, c plan.Cluster) bool {
+			return c.TwoNetworks && step.Kind == plan.RemoveContainer && v.is(hangs)
 		}},
-	{"C", "nodes without working rules are asked as if they had them", 2,
+	{"O", "a node that serves again after a fault has old entries, and the kernel takes a new connection from the same port for one", 0,
 		func(v violation, step plan.Step, _ plan.Cluster) bool {
-			mixed := step.Kind == plan.AddContainer || step.Kind == plan.RemoveContainer
-			return (mixed || step.Before.Frozen(plan.Speaker)) && v.is(hangs, reset)
+			return v.reusedPort && v.service.AllNodes && step.Ends && !step.Planned() && v.is(hangs, reset)
 		}},
 	{"M", "while a partition heals, connections of nodes that were never cut off break", 0,
 		func(v violation, step plan.Step, _ plan.Cluster) bool {

@@ -46,10 +46,7 @@ func (s *State) SetMembers(members []network.Member) {
 		if m.Node == s.Self {
 			s.setLinks(m.Health.Interfaces)
 		}
-		if g := s.Gone[m.Node]; g != nil && m.Offers() {
-			if may, _ := s.MayServe(g); !may {
-				s.changes.Restarted = append(s.changes.Restarted, m.Node)
-			}
+		if m.Offers() {
 			delete(s.Gone, m.Node)
 		}
 	}

@@ -109,7 +109,6 @@ func (s *State) SetNodes(nodes map[string]Node) {
 			delete(s.Nodes, name)
 			delete(s.Gone, name)
 			s.changes.Nodes[name] = struct{}{}
-			s.changes.Deleted = append(s.changes.Deleted, name)
 		}
 	}
 	for name, n := range nodes {
@@ -154,9 +153,6 @@ type Changes struct {
 	Config    bool                    // the configuration
 	Addresses map[netip.Addr]struct{} // whose Services changed
 	Nodes     map[string]struct{}     // nodes and members
-	Deleted   []string                // Nodes
-	Restarted []string                // members that are back and may have been restarted meanwhile
-	Minority  bool                    // this node sees only a minority of the cluster
 	Subnets   bool                    // a subnet that contains a Service's address was added to the members, or removed
 	Eligible  map[string]struct{}     // the nodes whose eligibility changed for any address; nil with Subnets, which can concern all
 }
@@ -170,7 +166,6 @@ func (s *State) Update(now time.Time) Changes {
 	c := s.changes
 	c.At = now
 	s.updateView(now)
-	c.Minority = s.sight == viewMinority
 	s.changes = newChanges()
 	if len(c.Nodes) == 0 {
 		return c

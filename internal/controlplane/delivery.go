@@ -13,8 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/netfilter"
 	"heraldlb.io/herald/internal/privilege"
-	"heraldlb.io/herald/internal/steering/nft"
+	"heraldlb.io/herald/internal/steering/rules"
 )
 
 // checkInterval is how often to check whether the kernel still has the tables. Without them, new connections fail and
@@ -27,7 +28,7 @@ const tableName = "herald-control-plane"
 // keepRules redirects new TCP connections to the addresses: the keys are the control plane's, and the values are this
 // node's own. All ports are redirected, because some distributions of Kubernetes use more than the API server's. local
 // says whether this includes connections of this node's own processes and pods. Otherwise, these go to the network, to
-// the node that owns the address. If the tables are gone, for example after the firewall was reloaded, they are written
+// the node that owns the address. If the tables are gone or changed, for example after the firewall was reloaded, they are written
 // again. When ctx is done, the kernel stops to accept new connections.
 func keepRules(ctx context.Context, addresses map[netip.Addr]netip.Addr, local <-chan bool, logger log.Logger) {
 	kernel, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
@@ -41,10 +42,10 @@ func keepRules(ctx context.Context, addresses map[netip.Addr]netip.Addr, local <
 	})
 	timer.Set(0)
 	defer timer.Stop()
+	var applier netfilter.Applier
 	redirect := func(addresses map[netip.Addr]netip.Addr, local bool) error {
-		return privilege.With(privilege.NetAdmin, func() error { return nft.Redirect(tableName, addresses, local) })
+		return privilege.With(privilege.NetAdmin, func() error { return applier.Apply(rules.Redirect(tableName, addresses, local)...) })
 	}
-	complete := func() error { return nft.CheckRedirect(tableName) }
 	var now bool
 	var failure error
 	for due := true; ; { // the tables may be those of an earlier process
@@ -68,7 +69,7 @@ func keepRules(ctx context.Context, addresses map[netip.Addr]netip.Addr, local <
 		case now = <-local:
 			due = true
 		case <-check:
-			due = failure != nil || privilege.With(privilege.NetAdmin, complete) != nil
+			due = failure != nil || privilege.With(privilege.NetAdmin, applier.Check) != nil
 		}
 	}
 }

@@ -68,7 +68,8 @@ const (
 const (
 	flagServicePathSilent = 1 << 0
 	flagLingering         = 1 << 1 // the filter follows
-	flagReadsTTL          = 1 << 2
+	flagRules             = 1 << 2 // passing or answering ones
+	flagAnsweringRules    = 1 << 3
 )
 
 const (
@@ -146,8 +147,11 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 	if m.ServicePathSilent {
 		more |= flagServicePathSilent
 	}
-	if m.ReadsTTL {
-		more |= flagReadsTTL
+	if m.Rules != network.NoRules {
+		more |= flagRules
+	}
+	if m.Rules == network.AnsweringRules {
+		more |= flagAnsweringRules
 	}
 	if m.Lingering == (network.AddressFilter{}) {
 		all = append(all, more)
@@ -277,7 +281,13 @@ func decode(b []byte) (meta, error) {
 		}
 		if len(r.b) > 0 { // version 6 ends here
 			more := r.byte()
-			m.ServicePathSilent, m.ReadsTTL = more&flagServicePathSilent != 0, more&flagReadsTTL != 0
+			m.ServicePathSilent = more&flagServicePathSilent != 0
+			switch {
+			case more&flagAnsweringRules != 0:
+				m.Rules = network.AnsweringRules
+			case more&flagRules != 0:
+				m.Rules = network.PassingRules
+			}
 			if more&flagLingering != 0 {
 				copy(m.Lingering[:], r.bytes(len(m.Lingering)))
 			}

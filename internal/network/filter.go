@@ -14,6 +14,14 @@ func (f *AddressFilter) Add(addr netip.Addr) {
 	f[bit/8] |= 1 << (bit % 8)
 }
 
+// Or returns the addresses of both filters.
+func (f AddressFilter) Or(other AddressFilter) AddressFilter {
+	for i := range f {
+		f[i] |= other[i]
+	}
+	return f
+}
+
 // MayHave reports whether an address may have been added.
 func (f *AddressFilter) MayHave(addr netip.Addr) bool {
 	bit := bitOf(addr)

@@ -52,8 +52,8 @@ type Health struct {
 	// itself.
 	Steers bool
 
-	// ReadsTTL: the member's rules read from the TTL of a packet how far the search for its connection is. Earlier versions read the TCP header.
-	ReadsTTL bool
+	// Rules says which rules the member's steering container writes. It is also set while the container restarts.
+	Rules Rules
 
 	// Interfaces are those on which the member can announce now. If they do not fit into a message, the last ones are
 	// omitted.
@@ -70,13 +70,26 @@ type Health struct {
 	// Ports are the source ports of the member's pods.
 	Ports SourcePorts
 
-	// Lingering are addresses to which the member still has established connections, while only other nodes serve new ones.
+	// Lingering are addresses to which the member may still have connections, while only other nodes get new ones.
 	Lingering AddressFilter
 }
+
+// Rules is a kind of rules for steering, the earliest first. The kinds differ in what they do when another node asks about an
+// unknown connection.
+type Rules int
+
+const (
+	// NoRules: the node has no steering container, or one that cannot steer. Builds before 9a0b47c report this too.
+	NoRules Rules = iota
+	// PassingRules are those of build 9a0b47c. They pass the packet on to all nodes.
+	PassingRules
+	// AnsweringRules send the packet back.
+	AnsweringRules
+)
 
 // Equal reports whether two members are equal for all decisions.
 func (h Health) Equal(o Health) bool {
 	return h.Draining == o.Draining && h.Restarting == o.Restarting && h.ServicePathDown == o.ServicePathDown && h.ServicePathSilent == o.ServicePathSilent && h.Unheard == o.Unheard && h.Steers == o.Steers &&
 		slices.EqualFunc(h.Interfaces, o.Interfaces, Interface.Equal) && slices.Equal(h.Held, o.Held) && slices.Equal(h.Reached, o.Reached) &&
-		h.Ports == o.Ports && h.Lingering == o.Lingering && h.ReadsTTL == o.ReadsTTL
+		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules
 }

@@ -92,9 +92,7 @@ func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 		l.driver.Ask(p.Questions)
 	}
 	for _, c := range p.Changes {
-		if c.Taken != "" {
-			l.serving.TakenOver(c.New.Addr, c.From)
-		}
+		changed.steering = changed.steering || c.Old.Owner != c.New.Owner
 		if !l.observes {
 			l.services.owned(c, l.node, time.Now())
 		}

@@ -16,6 +16,7 @@ import (
 // If the node is being drained, it answers for each address until another node has claimed it.
 func (l *Loop) leave() {
 	l.setReady(errors.New("announce: this speaker is stopping"))
+	defer l.reportEndOfSteering()
 	own := 0
 	for _, scope := range l.owner.Announced() {
 		if !scope.IsStandIn() {

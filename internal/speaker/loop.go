@@ -85,7 +85,7 @@ type changes struct {
 	proven   bool // false while this node may not serve yet, see StartCarefully
 	ring     bool // members, or their health
 	links    bool // interfaces, or other hosts there
-	steering bool // nodes that the ring has lost do not answer on the link
+	steering bool // an address has another owner, or nodes that the ring has lost do not answer on the link
 
 	announced map[netip.Addr]struct{} // addresses whose announcements may have changed, from all parts that announce
 	moved     bool                    // this node announces other addresses than before, or in another way
@@ -226,7 +226,6 @@ func (s *shared) updateState(now time.Time) {
 	changed := s.state.Update(now)
 	s.owner.Changed(changed)
 	s.routes.Changed(changed)
-	s.serving.Changed(changed)
 }
 
 func (l *Loop) readCluster(n cluster.News) {

@@ -72,7 +72,7 @@ func New(c Config) *Loop {
 		ring: c.Ring, events: c.Events, logger: c.Logger,
 		services: newServiceMetrics(c.Registerer, c.PerService, time.Now()),
 	}
-	s.serving.Owns = func(addr netip.Addr) bool { return s.owner.Decision(addr).Owner == c.Node }
+	s.serving.Owner = func(addr netip.Addr) string { return s.owner.Decision(addr).Owner }
 	l := &Loop{
 		shared:   s,
 		gossip:   c.Gossip,

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-kit/log/level"
-
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/network"
@@ -50,16 +48,29 @@ type steeringPart struct {
 	*shared
 	driver   Steering  // nil if there is none
 	wake     time.Time // when to update the table although nothing happens; zero for never
-	asked    string    // the nodes that are asked for connections, as logged last
 	egress   []serving.Egress
-	steers   bool      // the kernel has steered connections since this speaker was started
-	holdBack time.Time // until when this node announces nothing by BGP; zero if it may, see updateHold
+	steers   bool        // the kernel has steered connections since this speaker was started
+	holdBack time.Time   // until when this node announces nothing by BGP; zero if it may, see updateHold
+	ends     func() bool // see SteerUntil; nil for never
+	ended    bool        // the rules are about to be removed
 }
 
 // SteerBy makes the loop steer connections to the nodes that serve them. It must be called right before Run.
 func (l *Loop) SteerBy(driver Steering) {
 	l.steering.driver, l.steering.wake = driver, time.Now()
 	l.steering.holdBack = l.steering.wake.Add(steeringPatience)
+}
+
+// SteerUntil sets how a loop that stops finds out whether the rules are removed after it. It must be called before Run.
+func (l *Loop) SteerUntil(ends func() bool) { l.steering.ends = ends }
+
+// reportEndOfSteering tells the other nodes if the rules are about to be removed. Otherwise, they would go on to send packets to
+// this node, and it would reset the connections that it does not know.
+func (l *Loop) reportEndOfSteering() {
+	if l.steering.ends != nil && l.steering.ends() {
+		l.steering.ended = true
+		l.setHealth(l.health)
+	}
 }
 
 func (s *steeringPart) changed() <-chan struct{} {
@@ -121,19 +132,20 @@ func (s *steeringPart) update(c *changes) time.Time {
 		t.Egress, s.egress = s.serving.Egress(t.Links, c.now)
 		t.Return = s.returnPath(t.Addresses)
 		s.driver.Steer(t)
-		if asked := t.Asked(); asked != s.asked {
-			s.asked = asked
-			level.Info(s.logger).Log("msg", "other nodes are asked for connections that this one does not know", "node", s.node, "asked", asked)
-		}
 	}
 	return s.wake
 }
 
 // describe adds to this node's health what other nodes have to know for steering.
 func (s *steeringPart) describe(h *network.Health) {
-	if s.driver != nil {
-		h.Steers, h.Ports, h.Lingering = s.driver.Ready() == nil, s.serving.SourcePorts(), s.driver.Lingering()
-		h.ReadsTTL = true // also while its container restarts
+	if s.driver == nil {
+		return
+	}
+	notReady := s.driver.Ready()
+	h.Steers, h.Ports, h.Lingering = notReady == nil, s.serving.SourcePorts(), s.driver.Lingering()
+	h.Rules = network.AnsweringRules
+	if s.ended || errors.Is(notReady, errors.ErrUnsupported) {
+		h.Steers, h.Rules = false, network.NoRules
 	}
 }
 

@@ -171,3 +171,32 @@ func TestNodeReportsWhatHappensToConnectionsThatItDoesNotTranslate(t *testing.T)
 		}
 	}
 }
+
+// Other nodes go on to ask a node whose container restarts, because its rules stay in the kernel.
+func TestNodeReportsRulesUnlessItsContainerRefuses(t *testing.T) {
+	for notReady, want := range map[error]network.Rules{
+		nil:                      network.AnsweringRules,
+		errors.New("restarting"): network.AnsweringRules,
+		errors.ErrUnsupported:    network.NoRules,
+	} {
+		l := speakingLoop(t, &fakeBGP{}, false)
+		l.SteerBy(&fakeSteering{notReady: notReady})
+		l.started = true
+		if l.step(); l.health.Rules != want {
+			t.Errorf("the container says %v, and the node reports the rules %d, want %d", notReady, l.health.Rules, want)
+		}
+	}
+}
+
+func TestSpeakerThatLeavesReportsTheEndOfItsRules(t *testing.T) {
+	for ends, want := range map[bool]network.Rules{false: network.AnsweringRules, true: network.NoRules} {
+		l := speakingLoop(t, &fakeBGP{}, false)
+		l.SteerBy(&fakeSteering{})
+		l.SteerUntil(func() bool { return ends })
+		l.started = true
+		l.step()
+		if l.leave(); l.health.Rules != want || l.health.Steers == ends {
+			t.Errorf("the container is removed: %t, and the node reports %+v", ends, l.health)
+		}
+	}
+}

@@ -1,8 +1,6 @@
 package steering
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,10 +22,6 @@ func BucketsOf(nodes []Node) int {
 	}
 	return Buckets
 }
-
-// LastHop marks a packet that its receiver must not pass on. For earlier versions, a mark has to fit into the three unused reserved bits of the TCP
-// header (RFC 9293, section 3.1; AccECN uses the fourth).
-const LastHop = 7
 
 // maxWeight limits the effect of a weight, and the time that it takes.
 const maxWeight = 64
@@ -65,72 +59,6 @@ func servingOf(bucket int, nodes []Node) (node int) {
 		}
 	}
 	return node
-}
-
-// Order returns the order in which nodes receive packets of a bucket's unknown connections, as indices into names. These
-// must be all nodes of the cluster, including dead ones, so that positions are the same on all nodes. The first one is
-// the serving node if all nodes serve. Thus, previous serving nodes are among the first.
-func Order(names []string, bucket int) []int {
-	type ranked struct {
-		index int
-		rank  uint64
-	}
-	all := make([]ranked, len(names))
-	for i, name := range names {
-		all[i] = ranked{i, rank(election.HashName(name), bucket, 0)}
-	}
-	slices.SortFunc(all, func(x, y ranked) int {
-		return cmp.Or(cmp.Compare(y.rank, x.rank), strings.Compare(names[x.index], names[y.index]))
-	})
-	out := make([]int, len(all))
-	for i, r := range all {
-		out[i] = r.index
-	}
-	return out
-}
-
-// Turn says when a node receives packets of connections that another node does not know: in turn, as the last one, or
-// both. It is 0 for dead nodes and for the node itself.
-type Turn int
-
-const (
-	InTurn Turn = 1 << iota // it passes on packets of connections that it does not know
-	Last                    // it may not do so yet, or other nodes may not know that it does
-)
-
-// TurnOf returns the Turn of a node that was dead, and has been steering for some time.
-func TurnOf(steers time.Duration) (t Turn) {
-	if Settled(steers) {
-		t |= InTurn
-	}
-	if steers < 2*Settling {
-		t |= Last
-	}
-	return t
-}
-
-// Next returns the next node for a packet of an unknown connection, and the packet's new mark. A packet from a client goes to the first node in
-// order, and one that was passed on to self goes to a node after self. Thus, no packet loops, even if nodes disagree about who is alive. If ok is
-// false, self handles the packet.
-//
-// The mark is LastHop, or the position of the node in order, counted from 1. Earlier versions need that position. It is at most LastHop-1: these
-// versions ask no nodes beyond.
-func Next(order []int, self int, passed bool, turn func(node int) Turn) (mark, node int, ok bool) {
-	first := 0
-	if passed {
-		first = slices.Index(order, self) + 1
-	}
-	for p, n := range order[first:] {
-		if turn(n)&InTurn != 0 {
-			return min(first+p+1, LastHop-1), n, true
-		}
-	}
-	for _, n := range order {
-		if turn(n)&Last != 0 {
-			return LastHop, n, true
-		}
-	}
-	return 0, 0, false
 }
 
 // rank must be the same in all versions. Otherwise, nodes would disagree about the serving node during an update.

@@ -68,42 +68,6 @@ func TestTheOrderOfNodesDoesNotMatter(t *testing.T) {
 	}
 }
 
-func TestAPacketIsPassedToEachOtherNodeOnce(t *testing.T) {
-	for _, size := range []int{4, 9, 100} {
-		names := names(size)
-		for b := range 50 {
-			order, fresh := Order(names, b), b%(size+1) // a node that does not pass packets on yet, or none
-			for first := range names {
-				visited, at, mark := []int{first}, first, 0
-				for mark != LastHop {
-					next, ok := 0, false
-					mark, next, ok = Next(order, at, mark > 0, func(node int) Turn {
-						switch node {
-						case at:
-							return 0
-						case fresh:
-							return Last
-						}
-						return InTurn
-					})
-					if !ok {
-						break
-					}
-					if slices.Contains(visited, next) && next != first {
-						t.Fatalf("bucket %d: %v, then %d again", b, visited, next)
-					}
-					visited, at = append(visited, next), next
-				}
-				for i := range names {
-					if !slices.Contains(visited, i) && first != fresh {
-						t.Fatalf("bucket %d, from %s: %s does not receive the packet: %v", b, names[first], names[i], visited)
-					}
-				}
-			}
-		}
-	}
-}
-
 func BenchmarkServing(b *testing.B) {
 	ns := numbered(200)
 	for b.Loop() {

@@ -3,20 +3,21 @@
 //
 // The client's address and port select a bucket, and rendezvous hashing selects the bucket's serving node. The node that
 // a packet reaches first is the entry node. It forwards the packet to the serving node over their common link, with
-// other MAC addresses and a lower TTL.
+// other MAC addresses.
 //
 //	client ── SYN ──> entry node ── bucket ──> serving node ── kube-proxy ──> pod
 //	client <───────────────────────────────── answer
 //
-// After a change of the nodes, a bucket's new serving node receives packets of connections that it does not know. It
-// passes them on until a node knows the connection. Thus, a connection lasts as long as the node that serves it, even if
-// the address moves or the table changes. The search has three stages:
+// After the address has moved or the nodes have changed, a node receives packets of connections that it does not know. It
+// then asks the other holders of the address, one by one (see [Search]). A holder is a node that can get connections to the
+// address, or still has some. The one that knows the connection keeps the packet, and the others send it back:
 //
-//	client ── ACK ──> serving node ──> former owner ──> [Likely] nodes, by name ──> all nodes, in the bucket's [Order]
+//	client ── ACK ──> serving node <──> first holder
+//	                               <──> second holder
+//	                               ───> third holder ── kube-proxy ──> pod
 //
-// The first two only save hops. If no node knows the connection, the last one handles the packet itself, and the client
-// receives a reset. Within a stage, a node passes packets only to nodes after itself, which prevents loops even if nodes
-// disagree about the members (see [Next]).
+// If the last one sends it back too, the serving node handles the packet as it would without steering. Only that node needs
+// to know the holders, so a search neither loops nor misses a node when other nodes disagree about them.
 //
-// The package only computes. Package nft changes the kernel.
+// The package only computes. Package rules turns a Table into rules, and package nft gives these to the kernel.
 package steering

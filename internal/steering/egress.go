@@ -22,8 +22,6 @@ type Egress struct {
 	Holders []int
 	// Open are the ranges of this node in which its pods open new connections.
 	Open network.PortRanges
-	// Older means that a node has an earlier version, which does not say which source ports it uses.
-	Older bool `json:",omitempty"`
 	// Hosts are the addresses of all nodes. If the next hop of a connection is a node, it stays in the cluster.
 	Hosts []netip.Addr
 }
@@ -56,9 +54,6 @@ const (
 	portsPerRange = 1 << 16 / Buckets
 	firstPort     = 1024
 )
-
-// PortMask has the bits of a port that select its range.
-const PortMask uint16 = -portsPerRange & 0xffff
 
 // RangeOf returns the range that a port belongs to, and PortsIn the first and last port of a range.
 func RangeOf(port uint16) int { return int(port) / portsPerRange }

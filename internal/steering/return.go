@@ -1,6 +1,9 @@
 package steering
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 // Return says for which connections the answers leave by the way that the requests came: by the same interface, to the
 // same router. Without it, they follow the routes of the node, which usually lead to one default router, and the
@@ -10,6 +13,16 @@ type Return struct {
 	Interfaces []string
 	// Routed are the addresses of the Table whose answers follow the routes of the node, sorted.
 	Routed []netip.Addr
+}
+
+// Returned returns the addresses whose answers are to leave by the way that the requests came, in any order.
+func (t Table) Returned() (out []netip.Addr) {
+	for addr := range t.Addresses {
+		if _, routed := slices.BinarySearchFunc(t.Return.Routed, addr, netip.Addr.Compare); !routed {
+			out = append(out, addr)
+		}
+	}
+	return out
 }
 
 // Returned is what the kernel does of a Return.

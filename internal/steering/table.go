@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 
 	"heraldlb.io/herald/internal/network"
 )
@@ -14,7 +13,7 @@ import (
 // Table is what a node needs for steering. Nodes, Sets and Addresses are the same on all nodes.
 type Table struct {
 	Self string
-	// Nodes are all nodes of the cluster, sorted, for [Order].
+	// Nodes are all nodes of the cluster, sorted.
 	Nodes []string
 	// Links are the interfaces of this node on which packets for the addresses arrive.
 	Links []Link
@@ -22,12 +21,11 @@ type Table struct {
 	Sets map[string]Set
 	// Addresses are all addresses that the cluster announces, with the name of their set or EntryNode.
 	Addresses map[netip.Addr]string
-	// Before are the nodes from which this one has taken over addresses that the entry node serves. They are asked first for connections to
-	// these addresses.
-	Before map[netip.Addr]string
-	// Likely are the nodes that are asked next, for the addresses that have few of them.
-	Likely map[netip.Addr]Likely
-	// Served are the addresses to which this node serves new connections.
+	// Searches say which nodes this one asks for connections that it does not know. An address that no other node holds has none.
+	Searches []Search
+	// NodeLost means that a node was lost a moment ago. Searches for its connections fail, and are not taken for a flood.
+	NodeLost bool `json:",omitempty"`
+	// Served are the addresses for which this node can get new connections.
 	Served map[netip.Addr]bool
 	Egress Egress
 	Return Return
@@ -61,32 +59,14 @@ type Link struct {
 type Peer struct {
 	Node string
 	MAC  network.MAC
+	// PortMACs are the other addresses from which its frames can come (see network.Interface).
+	PortMACs []network.MAC `json:",omitempty"`
 	// HasIPv4 and HasIPv6 report whether the node has an address of the family on the link.
 	HasIPv4, HasIPv6 bool
-	Turn             Turn
-	// Marks: the node runs an earlier version. It reads how far the search for a connection is from a mark in the TCP header, and not from the TTL.
-	Marks bool `json:",omitempty"`
 }
 
 // Has reports whether the node has an address of the same family on the link.
 func (p Peer) Has(addr netip.Addr) bool { return addr.Is4() && p.HasIPv4 || addr.Is6() && p.HasIPv6 }
-
-// Asked lists for users the nodes to which this node passes packets of unknown connections.
-func (t Table) Asked() string {
-	var out []string
-	for _, l := range t.Links {
-		for _, p := range l.Peers {
-			name := p.Node
-			if p.Turn&InTurn == 0 {
-				name += " (last)"
-			}
-			if !slices.Contains(out, name) {
-				out = append(out, name)
-			}
-		}
-	}
-	return strings.Join(out, ", ")
-}
 
 // Lacks reports whether a node of the Table before is missing in this one.
 func (t Table) Lacks(before Table) bool {

@@ -68,7 +68,7 @@ func (s *Planner) Egress(links []steering.Link, now time.Time) (steering.Egress,
 	}
 	slices.Sort(reserved)
 	reserved = slices.Compact(reserved)
-	plan.Holders, plan.Open, plan.Older = s.updatePorts(slices.Sorted(maps.Keys(s.cluster.Nodes)), reserved, now)
+	plan.Holders, plan.Open = s.updatePorts(slices.Sorted(maps.Keys(s.cluster.Nodes)), reserved, now)
 	if ranges := steering.UsableRanges(reserved); ranges < len(s.cluster.Nodes) {
 		plan.unreturned = func(netip.Addr) string {
 			return fmt.Sprintf("the cluster has %d nodes, and source ports for %d", len(s.cluster.Nodes), ranges)

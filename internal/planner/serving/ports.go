@@ -69,7 +69,7 @@ func (s *Planner) SourcePorts() network.SourcePorts {
 }
 
 // updatePorts returns who has connections from each range, and in which ones this node's pods open new ones.
-func (s *Planner) updatePorts(nodes []string, reserved []uint16, now time.Time) (holders []int, open network.PortRanges, older bool) {
+func (s *Planner) updatePorts(nodes []string, reserved []uint16, now time.Time) (holders []int, open network.PortRanges) {
 	p := &s.ports
 	p.divide(nodes, s.cluster.Self, reserved)
 	holders = slices.Clone(p.holders)
@@ -85,9 +85,7 @@ func (s *Planner) updatePorts(nodes []string, reserved []uint16, now time.Time) 
 	for name, m := range s.cluster.Members {
 		k, ports := s.kernels[name], m.Health.Ports
 		switch {
-		case name == s.cluster.Self:
-		case ports.Among == 0:
-			older = older || k.steers
+		case name == s.cluster.Self || ports.Among == 0: // it has no steering container
 		case ports.Among == p.among:
 			keep(name, ports.Kept)
 			taken = taken.Or(ports.Kept)
@@ -107,7 +105,7 @@ func (s *Planner) updatePorts(nodes []string, reserved []uint16, now time.Time) 
 	held := p.open.Or(p.kept)
 	p.open, p.kept = held.And(p.mine).Or(p.mine.Without(taken)), held.Without(p.mine)
 	keep(s.cluster.Self, p.kept)
-	return holders, withoutSpare(p.open), older
+	return holders, withoutSpare(p.open)
 }
 
 // withoutSpare returns the ranges in which pods open connections. Each node leaves an eighth of its ranges unused. Of these, a node that joins gets its part at

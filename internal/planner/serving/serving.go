@@ -18,47 +18,31 @@ import (
 // The kernel of a member steers as long as its speaker reports it. These states change in Update only:
 //
 //	new ── steers for Settling ──> serves new connections ── does not steer for restartTime ──> serves none
-//	asked in turn ── was lost, or did not steer for Lasting ──> asked last ── steers for 2*Settling ──> asked in turn
 type Planner struct {
-	// Owns reports whether this node owns an address at layer 2. By default, it owns none.
-	Owns func(netip.Addr) bool
+	// Owner returns the node that owns an address at layer 2, or "". By default, no node owns one.
+	Owner func(netip.Addr) string
 
 	cluster *cluster.State
 
-	started         time.Time             // when Update was called first
-	kernels         map[string]kernel     // of the members, by node
-	returned        map[string]struct{}   // nodes that are asked last: their kernel was started anew, or no longer steers
-	unattended      []network.Member      // see SetUnattended
-	unattendedSince map[string]time.Time  // when Update first found a node to be unattended
-	before          map[netip.Addr]string // see TakenOver
-	ports           sourcePorts
+	started    time.Time               // when Update was called first
+	kernels    map[string]kernel       // of the members, by node
+	unattended []network.Member        // see SetUnattended
+	peers      map[string]peer         // the other nodes that may be alive
+	holders    map[netip.Addr]*holders // of each address
+	ports      sourcePorts
 }
 
 // New returns a Planner that reads a State.
 func New(cluster *cluster.State) *Planner {
-	return &Planner{Owns: func(netip.Addr) bool { return false }, cluster: cluster,
-		kernels: map[string]kernel{}, unattendedSince: map[string]time.Time{}, returned: map[string]struct{}{}, before: map[netip.Addr]string{}}
+	return &Planner{Owner: func(netip.Addr) string { return "" }, cluster: cluster,
+		kernels: map[string]kernel{}, holders: map[netip.Addr]*holders{}}
 }
-
-// TakenOver notes from which node this one has taken over an address. That node knows the address's connections.
-func (s *Planner) TakenOver(addr netip.Addr, from string) { s.before[addr] = from }
 
 // SetUnattended sets the nodes that have no speaker but still answer. They serve no new connections, and keep those that they have.
 func (s *Planner) SetUnattended(nodes []network.Member) { s.unattended = nodes }
 
-// Changed updates which nodes are asked last: those that are back in the ring and may have been restarted meanwhile, until they steer. If this node
-// is in a minority, it is the one that returns later, and not the others.
-func (s *Planner) Changed(c cluster.Changes) {
-	for _, name := range c.Deleted {
-		delete(s.returned, name)
-	}
-	for _, name := range c.Restarted {
-		s.returned[name] = struct{}{}
-	}
-	if c.Minority {
-		clear(s.returned)
-	}
-}
+// resetTime is how long after the loss of a node most of its clients have sent a packet, for which a search finds nothing.
+const resetTime = 10 * time.Second
 
 // Update returns what this node has to know to steer connections, and when to call Update again although nothing happens; zero for never. A second
 // call at the same time returns the same.
@@ -71,34 +55,25 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 	if s.started.IsZero() {
 		s.started = now
 	}
-	settled, steers := s.updateKernels(now, soon)
-	s.updateUnattended(now, soon)
+	settled := s.updateKernels(now, soon)
+	s.updatePeers(now)
 	if !s.cluster.Steady {
 		soon(s.cluster.Reunited.Add(cluster.PartingTime))
 	}
+	soon(s.cluster.Lost.At.Add(resetTime))
 	t = steering.Table{
-		Self: s.cluster.Self, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)), Links: s.links(steers, now),
+		Self: s.cluster.Self, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)), Links: s.links(),
 		Sets: map[string]steering.Set{}, Addresses: make(map[netip.Addr]string, len(s.cluster.Holders)),
-		Before: map[netip.Addr]string{},
-	}
-	maps.DeleteFunc(s.before, func(addr netip.Addr, _ string) bool { return len(s.cluster.Holders[addr]) == 0 })
-	for _, l := range t.Links {
-		for _, peer := range l.Peers {
-			if peer.Turn == steering.InTurn {
-				delete(s.returned, peer.Node)
-			}
-		}
+		NodeLost: now.Before(s.cluster.Lost.At.Add(resetTime)),
 	}
 	for addr := range s.cluster.Holders {
 		t.Addresses[addr] = steering.EntryNode
 		if set := s.SetOf(addr, settled); len(set.Nodes) > 0 {
 			name := set.Name()
 			t.Sets[name], t.Addresses[addr] = set, name
-		} else if from := s.before[addr]; from != "" {
-			t.Before[addr] = from
 		}
 	}
-	s.addLikely(&t)
+	s.addSearches(&t, now, soon)
 	return t, wake
 }
 
@@ -118,29 +93,23 @@ type kernel struct {
 // goesOn reports whether a kernel still steers although its speaker no longer reports it.
 func (k kernel) goesOn(now time.Time) bool { return k.did && now.Sub(k.since) < restartTime }
 
-// updateKernels updates what the members report. It returns which of them may serve new connections (settled has an entry for each member),
-// and for how long each steers. It calls soon with the times at which that changes.
-func (s *Planner) updateKernels(now time.Time, soon func(time.Time)) (settled map[string]bool, steers map[string]time.Duration) {
+// updateKernels updates what the members report. It returns which of them may serve new connections, with an entry for each member.
+// It calls soon with the times at which that changes.
+func (s *Planner) updateKernels(now time.Time, soon func(time.Time)) (settled map[string]bool) {
 	maps.DeleteFunc(s.kernels, func(node string, _ kernel) bool { return s.cluster.Members[node].Node == "" })
-	settled, steers = map[string]bool{}, map[string]time.Duration{}
+	settled = map[string]bool{}
 	for name, m := range s.cluster.Members {
 		k := s.updateKernel(m, now)
 		soon(k.restart.Add(restartTime))
 		if !k.steers {
-			settled[name] = k.goesOn(now)
-			if len(m.Health.Interfaces) > 0 && now.Sub(k.since) >= steering.Lasting {
-				s.returned[name] = struct{}{}
-			}
+			settled[name] = k.goesOn(now) && m.Health.Rules != network.NoRules
 			soon(k.since.Add(restartTime))
-			soon(k.since.Add(steering.Lasting))
 			continue
 		}
-		steers[name] = now.Sub(k.since)
-		settled[name] = steering.Settled(steers[name])
+		settled[name] = steering.Settled(now.Sub(k.since))
 		soon(k.since.Add(steering.Settling))
-		soon(k.since.Add(2 * steering.Settling))
 	}
-	return settled, steers
+	return settled
 }
 
 func (s *Planner) updateKernel(m network.Member, now time.Time) kernel {
@@ -153,8 +122,8 @@ func (s *Planner) updateKernel(m network.Member, now time.Time) kernel {
 		return before
 	}
 	k := kernel{steers: m.Health.Steers, restart: before.restart}
-	switch justStarted := now.Sub(s.started) < cluster.PartingTime; {
-	case !known && justStarted: // the member was there before this speaker, which may itself have been restarted
+	switch {
+	case !known && s.justStarted(now):
 		if !k.steers {
 			k.did, k.since = m.Away || m.Node == s.cluster.Self, now
 		}
@@ -170,19 +139,8 @@ func (s *Planner) updateKernel(m network.Member, now time.Time) kernel {
 	return k
 }
 
-// updateUnattended updates since when nodes are unattended, and calls soon with the times at which that matters.
-func (s *Planner) updateUnattended(now time.Time, soon func(time.Time)) {
-	before := s.unattendedSince
-	s.unattendedSince = make(map[string]time.Time, len(s.unattended))
-	for _, m := range s.unattended {
-		since, known := before[m.Node]
-		if !known {
-			since = now
-		}
-		s.unattendedSince[m.Node] = since
-		soon(since.Add(steering.Settling))
-	}
-}
+// justStarted reports whether nodes that are new to this speaker were there before it. It may itself have been restarted.
+func (s *Planner) justStarted(now time.Time) bool { return now.Sub(s.started) < cluster.PartingTime }
 
 // SetOf returns the nodes that serve an address together: of those that could own it or announce it by BGP, the ones that serve it best.
 // The set is empty if each node serves the connections that reach it.
@@ -201,51 +159,4 @@ func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) (set steering.
 		set.ByClient = set.ByClient || s.cluster.Services[key].Affinity
 	}
 	return set
-}
-
-// turnOf returns when a node is asked for connections. While a speaker restarts, its kernel still passes on packets of connections that it
-// does not know. The kernel of a node that was dead, cannot steer, or has been without a speaker for long does not, so it is asked last.
-// Until all nodes know that a node is unattended, it is asked in turn as well.
-func (s *Planner) turnOf(node string, steers time.Duration, now time.Time) steering.Turn {
-	if since, unattended := s.unattendedSince[node]; unattended {
-		if steering.Settled(now.Sub(since)) {
-			return steering.Last
-		}
-		return steering.InTurn | steering.Last
-	}
-	if _, returned := s.returned[node]; returned {
-		return steering.TurnOf(steers)
-	}
-	return steering.InTurn
-}
-
-// links returns the interfaces of this node on which it reaches other nodes. steers has how long each member steers.
-func (s *Planner) links(steers map[string]time.Duration, now time.Time) (out []steering.Link) {
-	others := map[string]network.Health{}
-	for _, m := range s.unattended {
-		others[m.Node] = m.Health
-	}
-	for name, g := range s.cluster.Gone {
-		if may, _ := s.cluster.MayServe(g); may {
-			others[name] = g.Health
-		}
-	}
-	for name, m := range s.cluster.Members {
-		if len(m.Health.Interfaces) > 0 && name != s.cluster.Self {
-			others[name] = m.Health
-		}
-	}
-	for _, own := range s.cluster.Links {
-		l := steering.Link{Interface: own.Name, MAC: own.MAC}
-		for _, name := range slices.Sorted(maps.Keys(others)) {
-			if i := own.SameLink(others[name].Interfaces); i != nil {
-				l.Peers = append(l.Peers, steering.Peer{Node: name, MAC: i.MAC, HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid(),
-					Turn: s.turnOf(name, steers[name], now), Marks: !others[name].ReadsTTL})
-			}
-		}
-		if len(l.Peers) > 0 && own.MAC != (network.MAC{}) {
-			out = append(out, l)
-		}
-	}
-	return out
 }

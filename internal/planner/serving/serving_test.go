@@ -46,7 +46,7 @@ func newSpeaker(name string) speaker {
 
 // Update decides on what has changed.
 func (s speaker) Update(now time.Time) (steering.Table, time.Time) {
-	s.Changed(s.State.Update(now))
+	s.State.Update(now)
 	return s.Planner.Update(now)
 }
 
@@ -57,8 +57,9 @@ func threeNodes(t testing.TB) (p speaker, n1, n2, n3 network.Member) {
 	p.SetNodes(nodeFacts(readyNode("n1"), readyNode("n2"), readyNode("n3")))
 	eth0 := on("eth0", "192.0.2.0/24")
 	n1, n2, n3 = alive("n1", eth0), alive("n2", eth0), alive("n3", eth0)
+	n1.Health.Rules, n2.Health.Rules, n3.Health.Rules = network.AnsweringRules, network.AnsweringRules, network.AnsweringRules
 	p.SetMembers([]network.Member{n1, n2, n3})
-	p.Changed(p.State.Update(epoch.Add(-cluster.Gathering))) // they have been in the ring for a while
+	p.State.Update(epoch.Add(-cluster.Gathering)) // they have been in the ring for a while
 	return p, n1, n2, n3
 }
 
@@ -159,24 +160,6 @@ func TestRestartingSpeakerKeepsItsShareUntilItHasABGPSession(t *testing.T) {
 	}
 }
 
-// If all nodes serve an address, the order of a bucket's nodes tells better who knows its connections.
-func TestFormerOwnerIsAskedForConnections(t *testing.T) {
-	p, n1, n2, n3 := threeNodes(t)
-	n1.Health.Steers, n2.Health.Steers, n3.Health.Steers = true, true, true
-	p.SetMembers([]network.Member{n1, n2, n3})
-	p.SetService(shop, anywhere(vip))
-	p.TakenOver(vipAddr, "n2")
-	for _, c := range []struct {
-		distribution v1beta1.Distribution
-		want         string
-	}{{v1beta1.DistributionEntryNode, "n2"}, {v1beta1.DistributionAllNodes, ""}} {
-		distribute(t, p, c.distribution)
-		if table, _ := p.Update(epoch.Add(time.Minute)); table.Before[vipAddr] != c.want {
-			t.Errorf("%s: %q is asked first, want %q", c.distribution, table.Before[vipAddr], c.want)
-		}
-	}
-}
-
 func TestUnattendedNodeGetsNoNewConnections(t *testing.T) {
 	p, n1, n2, n3 := threeNodes(t)
 	for i, m := range []*network.Member{&n1, &n2, &n3} {
@@ -196,13 +179,6 @@ func TestUnattendedNodeGetsNoNewConnections(t *testing.T) {
 	}
 	if len(table.Links) != 1 || len(table.Links[0].Peers) != 2 || table.Links[0].Peers[1].Node != "n3" {
 		t.Errorf("n3 is not asked for its connections: %+v", table.Links)
-	}
-	if turn := table.Links[0].Peers[1].Turn; turn != steering.InTurn|steering.Last {
-		t.Errorf("when n3 is first found to be unattended it is asked %b", turn)
-	}
-	table, _ = p.Update(epoch.Add(2 * steering.Settling))
-	if turn := table.Links[0].Peers[1].Turn; turn != steering.Last {
-		t.Errorf("later it is asked %b", turn)
 	}
 }
 
@@ -228,68 +204,18 @@ func TestPrivateBridgeIsNotALink(t *testing.T) {
 	}
 }
 
-// After a reboot, the kernel of a node does not pass on packets of unknown connections until it steers.
-func TestReturnedNodeIsAskedLastUntilItSteers(t *testing.T) {
+// It would reset the connections of its share that other nodes have.
+func TestNodeWhoseContainerIsRemovedServesNoShare(t *testing.T) {
 	p, n1, n2, n3 := threeNodes(t)
-	for i, m := range []*network.Member{&n1, &n2, &n3} {
-		m.Health.Steers, m.Addr = true, netip.MustParseAddrPort(fmt.Sprint("192.0.2.", i+1, ":7947"))
-		m.Health.Interfaces = []network.Interface{on("eth0", "192.0.2.0/24")}
-		m.Health.Interfaces[0].MAC = network.MAC{2, 0, 0, 0, 0, byte(i + 1)}
-	}
-	now := epoch
-	fresh := n3
-	fresh.Health.Steers = false
-	for _, step := range []struct {
-		story   string
-		after   time.Duration
-		members []network.Member
-		want    steering.Turn // of n3
-	}{
-		{"all are there", 0, []network.Member{n1, n2, n3}, steering.InTurn},
-		{"its speaker restarts", time.Minute, []network.Member{n1, n2, fresh}, steering.InTurn},
-		{"and steers", 0, []network.Member{n1, n2, n3}, steering.InTurn},
-		{"it dies", time.Minute, []network.Member{n1, n2}, 0},
-		{"it is started", time.Second, []network.Member{n1, n2, fresh}, steering.Last},
-		{"it steers", time.Second, []network.Member{n1, n2, n3}, steering.Last},
-		{"for a while", steering.Settling, []network.Member{n1, n2, n3}, steering.InTurn | steering.Last},
-		{"and some more", steering.Settling, []network.Member{n1, n2, n3}, steering.InTurn},
-		{"its speaker restarts again", time.Minute, []network.Member{n1, n2, fresh}, steering.InTurn},
-		{"and does not steer until the rules expire", steering.Lasting, []network.Member{n1, n2, fresh}, steering.Last},
-		{"it steers again", time.Minute, []network.Member{n1, n2, n3}, steering.Last},
-		{"and that is known to all", 2 * steering.Settling, []network.Member{n1, n2, n3}, steering.InTurn},
-	} {
-		now = now.Add(step.after)
-		p.SetMembers(step.members)
-		table, _ := p.Update(now)
-		got := steering.Turn(0)
-		for _, peer := range table.Links[0].Peers {
-			if peer.Node == "n3" {
-				got = peer.Turn
-			}
-		}
-		if got != step.want {
-			t.Errorf("%s: n3 is asked %v, want %v", step.story, got, step.want)
-		}
-	}
-}
-
-// A kernel that eBPF takes the packets from, for instance.
-func TestNewNodeThatCannotSteerIsAskedLast(t *testing.T) {
-	_, n1, n2, n3 := threeNodes(t)
-	for i, m := range []*network.Member{&n1, &n2, &n3} {
-		m.Health.Interfaces = []network.Interface{on("eth0", "192.0.2.0/24")}
-		m.Health.Interfaces[0].MAC = network.MAC{2, 0, 0, 0, 0, byte(i + 1)}
-		m.Health.Steers = m.Node != "n3"
-	}
-	p, now := newSpeaker("n1"), epoch
-	p.SetNodes(nodeFacts(readyNode("n1"), readyNode("n2"), readyNode("n3")))
-	for _, members := range [][]network.Member{{n1, n2}, {n1, n2, n3}} {
-		now = now.Add(time.Minute)
-		p.SetMembers(members)
-		p.Update(now)
-	}
-	if table, _ := p.Update(now); table.Asked() != "n2, n3 (last)" {
-		t.Errorf("n1 asks %s, want n2, n3 (last)", table.Asked())
+	p.SetService(shop, anywhere(vip))
+	distribute(t, p, v1beta1.DistributionAllNodes)
+	n1.Health.Steers, n2.Health.Steers, n3.Health.Steers = true, true, true
+	p.SetMembers([]network.Member{n1, n2, n3})
+	p.Update(epoch)
+	n3.Health.Steers, n3.Health.Rules = false, network.NoRules
+	p.SetMembers([]network.Member{n1, n2, n3})
+	if table, _ := p.Update(epoch.Add(time.Minute)); servedBy(table, vipAddr) != "n1:0 n2:0 " {
+		t.Errorf("new connections are served by %s", servedBy(table, vipAddr))
 	}
 }
 

@@ -27,8 +27,10 @@ type response struct {
 	Packets     steering.Packets `json:"packets"`
 	Connections int              `json:"connections,omitempty"`
 	PortUse     steering.PortUse `json:"portUse"`
-	// Lingering is the last result of Kernel.Lingering.
+	// Lingering is the last result of Kernel.Lingering. While Unread is set, it also has the addresses that this node has
+	// stopped serving since then.
 	Lingering network.AddressFilter `json:"lingering,omitzero"`
+	Unread    bool                  `json:"unread,omitempty"`
 	// Flushed reports whether the rules of kube-proxy are gone.
 	Flushed bool `json:"flushed,omitempty"`
 	// Off reports that the kernel is not to steer.

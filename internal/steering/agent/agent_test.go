@@ -30,7 +30,6 @@ type kernel struct {
 	off     bool
 	removed bool
 	ended   bool          // all connections
-	listed  int           // how often Lingering was called
 	reading chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
 }
 
@@ -64,7 +63,6 @@ func (k *kernel) Connections(steering.Table) (int, error) { return 5, nil }
 func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.listed++
 	for addr := range t.Addresses {
 		if t.Lingers(addr) && !k.ended {
 			f.Add(addr)
@@ -310,19 +308,23 @@ func TestLingeringConnectionsAreReportedUntilTheyEnd(t *testing.T) {
 			ended   bool
 			after   time.Duration
 			lingers bool
-			listed  int
 		}{
-			{"the container starts on the owner", table(true), false, time.Hour, false, 1},
-			{"the address moves", table(false), false, 2 * time.Second, true, 2},
-			{"the connections go on", nil, false, time.Minute + 2*time.Second, true, 4},
-			{"they end", nil, true, time.Hour, false, 5},
+			{"the container starts, and has not looked yet", table(false), true, 0, true},
+			{"it finds no connections", nil, true, 2 * time.Second, false},
+			{"the node gets the address", table(true), false, time.Hour, false},
+			{"the address moves away", table(false), false, 0, true},
+			{"the connections go on", nil, false, time.Hour, true},
+			{"they end", nil, true, time.Minute, false},
+			{"a client with an outdated ARP cache connects", nil, false, time.Minute, true},
 		} {
+			k.mu.Lock()
 			k.ended = step.ended
+			k.mu.Unlock()
 			s.handle(request{Table: step.table})
 			time.Sleep(step.after)
 			synctest.Wait()
-			if got := s.handle(request{}).Lingering; got.MayHave(addr) != step.lingers || k.listed != step.listed {
-				t.Errorf("%s: connections linger: %t, after %d readings; want %t after %d", step.story, got.MayHave(addr), k.listed, step.lingers, step.listed)
+			if got := s.handle(request{}).Lingering; got.MayHave(addr) != step.lingers {
+				t.Errorf("%s: connections linger: %t, want %t", step.story, got.MayHave(addr), step.lingers)
 			}
 		}
 	})

@@ -118,7 +118,8 @@ func (c *Client) Connections() (n int, ok bool) {
 	return max(n, 0), n >= 0
 }
 
-// Lingering returns the addresses to which this node has connections although it serves no new ones. It follows a change within seconds.
+// Lingering returns the addresses to which this node has connections although it serves no new ones. It has an address
+// from the moment that the kernel stops serving it.
 func (c *Client) Lingering() network.AddressFilter { return c.current().lingering }
 
 // PortsFull returns the destination to which pods of this node can soon open no more connections, because these use almost all source ports of
@@ -203,6 +204,7 @@ func (c *Client) sendRequests(ctx context.Context) error {
 	defer renew.Stop()
 	var sent *steering.Table
 	var failing time.Time // since when the kernel does not steer; zero if it does
+	var unread bool       // see response.Unread
 	for {
 		var r request
 		c.mu.Lock()
@@ -222,6 +224,7 @@ func (c *Client) sendRequests(ctx context.Context) error {
 			if r.Last {
 				idle.Notify(c.removes)
 			}
+			unread = answer.Unread
 			if answer.Error == "" {
 				failing = time.Time{}
 			} else if failing.IsZero() {
@@ -256,7 +259,7 @@ func (c *Client) sendRequests(ctx context.Context) error {
 		}
 		var soon <-chan time.Time
 		waited := sent != nil && len(sent.Egress.Addresses) > 0 && c.PortsElsewhere() == nil // by other nodes, before their pods use these ports
-		if waited || !failing.IsZero() && time.Since(failing) < retryTime {
+		if waited || unread || !failing.IsZero() && time.Since(failing) < retryTime {
 			soon = time.After(retryInterval)
 		}
 		select {

@@ -17,7 +17,8 @@ const (
 	// node is gone, connections without an answer are removed from the kernel's table.
 	unansweredAfter = 300 * time.Millisecond
 	forgetTime      = 10 * time.Second
-	// lingeringInterval is the time between two checks whether lingering connections have ended. Until then, packets take a needless hop.
+	// lingeringInterval is the time between two checks for lingering connections. These end, and a client with an outdated ARP
+	// cache can open new ones.
 	lingeringInterval = 30 * time.Second
 )
 
@@ -86,16 +87,15 @@ func (s *server) updatePortUse(ctx context.Context) {
 	}
 }
 
-// updateLingering looks for lingering connections at the start and after this node has stopped serving an address, and then until they have ended.
+// updateLingering looks for lingering connections after this node has stopped serving an address, and now and then.
 func (s *server) updateLingering(ctx context.Context) {
-	var again <-chan time.Time // nil while there are none
-	var next time.Time         // no reading before this time
+	var next time.Time // no reading before this time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.stopped:
-		case <-again:
+		case <-time.After(lingeringInterval):
 		}
 		select {
 		case <-ctx.Done():
@@ -103,23 +103,23 @@ func (s *server) updateLingering(ctx context.Context) {
 		case <-time.After(max(time.Until(next), steering.Settling)): // until all nodes send new connections elsewhere
 		}
 		s.mu.Lock()
-		table, fails := s.table, s.failure != ""
+		table, steers := s.table, s.tables > 0 && s.failure == ""
 		s.mu.Unlock()
-		if again = nil; fails {
+		if !steers {
 			continue
 		}
 		began := time.Now()
 		lingering, err := s.kernel.Lingering(table)
 		next = time.Now().Add(pauseAfter(0, time.Since(began)))
 		if err != nil {
-			level.Warn(s.logger).Log("msg", "cannot read which connections this node still serves: their packets pass more nodes than necessary", "err", err)
+			level.Warn(s.logger).Log("msg", "cannot read which connections this node still has: others may ask it needlessly", "err", err)
 			continue
-		}
-		if lingering != (network.AddressFilter{}) {
-			again = time.After(lingeringInterval)
 		}
 		s.mu.Lock()
 		s.lingering = lingering
+		if stoppedAgain := len(s.stopped) > 0; !stoppedAgain {
+			s.unread = network.AddressFilter{}
+		}
 		s.mu.Unlock()
 	}
 }

@@ -77,9 +77,10 @@ type server struct {
 	table     steering.Table
 	tables    int // their number
 	portUse   steering.PortUse
-	lingering network.AddressFilter
-	failure   string // of the last request
-	last      bool   // no other server follows this one, as the last request said
+	lingering network.AddressFilter // as last read
+	unread    network.AddressFilter // addresses to which connections may linger since then
+	failure   string                // of the last request
+	last      bool                  // no other server follows this one, as the last request said
 
 	packets     steering.Packets // as last read, like connections
 	connections int
@@ -121,6 +122,7 @@ func (s *server) handle(r request) response {
 	}
 	if answer.Error == "" && s.failure != "" {
 		level.Info(s.logger).Log("msg", "this node distributes connections now")
+		idle.Notify(s.stopped)
 	}
 	s.failure = answer.Error
 	return answer
@@ -150,7 +152,8 @@ func (s *server) apply(r request) (answer response, err error) {
 		if r.Table.Lacks(s.table) {
 			idle.Notify(s.lost)
 		}
-		if s.tables == 0 || r.Table.Stops(s.table) {
+		if may := r.Table.MayLinger(s.table); may != (network.AddressFilter{}) {
+			s.unread = s.unread.Or(may)
 			idle.Notify(s.stopped)
 		}
 		s.table, s.portUse.Elsewhere = *r.Table, nil
@@ -168,7 +171,10 @@ func (s *server) apply(r request) (answer response, err error) {
 	if renew {
 		answer.Packets = s.packets
 	}
-	answer.PortUse, answer.Lingering = s.portUse, s.lingering
+	answer.PortUse = s.portUse
+	if err == nil {
+		answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
+	}
 	if !r.Count {
 		s.count = reading{}
 	} else if err == nil {

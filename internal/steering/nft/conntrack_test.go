@@ -2,14 +2,21 @@ package nft
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
+
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/steering/conntrack"
 )
 
 func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
@@ -26,22 +33,70 @@ func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
 		t.Fatal("there is an answer")
 	}
 	c.in("n1", func() error {
+		var unanswered conntrack.Unanswered
 		for _, want := range []int{1, 1, 0} {
-			open, err := Connections(table)
+			open, err := conntrack.Connections(table)
 			if err != nil {
 				return err
 			}
-			var waiting []flow
-			if err := connections(table, tcpSynSent, func(f flow, _ []byte) { waiting = append(waiting, f) }); err != nil {
-				return err
-			}
+			all, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
+			waiting := slices.DeleteFunc(all, func(f *netlink.ConntrackFlow) bool { return f.Forward.DstPort != 81 })
 			if open != 6 || len(waiting) != want {
 				t.Errorf("%d connections are open and %v wait, want 6 and %d", open, waiting, want)
 			}
-			if err := c.drivers["n1"].Unanswered(table); err != nil {
+			if err := errors.Join(err, unanswered.Forget(table)); err != nil {
 				return err
 			}
 		}
 		return nil
+	})
+}
+
+// A client that has closed its direction can still receive, so a drain waits for it.
+func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	var listener net.Listener
+	c.in("n1", func() (err error) {
+		listener, err = net.Listen("tcp", ":8081")
+		return err
+	})
+	defer listener.Close()
+	c.nft("n1", fmt.Sprintf("add rule ip pods prerouting ip daddr %s tcp dport 81 dnat to %s:8081", vips[0], c.hosts.Host("n1").IPv4))
+	client, err := c.hosts.Dialer(lab.Client)(t.Context(), "tcp", netip.AddrPortFrom(vips[0], 81).String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	server, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	for _, step := range []struct {
+		closes, reads net.Conn
+		want          int
+	}{{client, server, 1}, {server, client, 0}} {
+		if err := step.closes.(*net.TCPConn).CloseWrite(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.ReadAll(step.reads); err != nil {
+			t.Fatal(err)
+		}
+		c.in("n1", func() error {
+			open, err := conntrack.Connections(c.table("n1"))
+			if open != step.want {
+				t.Errorf("%s has closed its direction, and %d connections are open, want %d", step.closes.LocalAddr(), open, step.want)
+			}
+			return err
+		})
+	}
+	c.in("n1", func() error { // the node gets no connections any more, and forgets the closed one
+		lingering, err := conntrack.Lingering(c.table("n1"))
+		all, failed := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
+		if lingering.MayHave(vips[0]) || slices.ContainsFunc(all, func(f *netlink.ConntrackFlow) bool { return f.Forward.DstPort == 81 }) {
+			t.Errorf("the closed connection lingers: %t, and the kernel has %v", lingering.MayHave(vips[0]), all)
+		}
+		return errors.Join(err, failed)
 	})
 }

@@ -29,6 +29,8 @@ import (
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/steering/conntrack"
+	"heraldlb.io/herald/internal/steering/rules"
 )
 
 func TestMain(m *testing.M) {
@@ -49,13 +51,11 @@ type cluster struct {
 	hosts   *lab.Hosts
 	nodes   []string
 	drivers map[string]*Driver
-	turns   map[string]steering.Turn // of nodes whose turn is not steering.InTurn
-	lan     map[string]string        // the interface on the LAN, if that is not eth0
+	lan     map[string]string // the interface on the LAN, if that is not eth0
 	egress  map[string]steering.Egress
 	others  []string // nodes that are dead
-	before  string   // the owner before the current one, if that knows it
-	likely  []string
-	earlier []string // nodes that read marks
+	// search changes how a node searches. By default, it asks all other nodes.
+	search func(node string, s *steering.Search)
 
 	set     steering.Set // of the nodes that serve together
 	setName string
@@ -68,7 +68,8 @@ func newCluster(t testing.TB) *cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(hosts.Close)
-	c := &cluster{TB: t, hosts: hosts, nodes: []string{"n1", "n2", "n3"}, drivers: map[string]*Driver{}, turns: map[string]steering.Turn{}, lan: map[string]string{}, egress: map[string]steering.Egress{}}
+	c := &cluster{TB: t, hosts: hosts, nodes: []string{"n1", "n2", "n3"}, drivers: map[string]*Driver{},
+		lan: map[string]string{}, egress: map[string]steering.Egress{}}
 	for _, n := range c.nodes {
 		c.drivers[n] = &Driver{Lasting: time.Minute}
 		c.in(n, func() error {
@@ -167,20 +168,27 @@ func answer(conn net.Conn, node string) {
 func (c *cluster) owned(by string) {
 	c.Helper()
 	for _, host := range append([]string{lab.Client}, c.nodes...) {
-		c.in(host, func() error {
-			lan, err := netlink.LinkByName(cmp.Or(c.lan[host], "eth0"))
-			if err != nil {
+		c.sendsTo(host, by)
+	}
+}
+
+// sendsTo makes a host send its packets for the addresses to a node.
+func (c *cluster) sendsTo(host, node string) {
+	c.Helper()
+	c.in(host, func() error {
+		lan, err := netlink.LinkByName(cmp.Or(c.lan[host], "eth0"))
+		if err != nil {
+			return err
+		}
+		for _, a := range vips {
+			n := &netlink.Neigh{LinkIndex: lan.Attrs().Index, IP: a.AsSlice(), State: netlink.NUD_PERMANENT}
+			n.HardwareAddr = c.hosts.Host(node).MAC
+			if err := netlink.NeighSet(n); err != nil {
 				return err
 			}
-			for _, a := range vips {
-				n := &netlink.Neigh{LinkIndex: lan.Attrs().Index, IP: a.AsSlice(), HardwareAddr: c.hosts.Host(by).MAC, State: netlink.NUD_PERMANENT}
-				if err := netlink.NeighSet(n); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
+		}
+		return nil
+	})
 }
 
 // steers makes all nodes steer to the serving ones. If there are none, the entry node serves.
@@ -202,11 +210,11 @@ func (c *cluster) steers(serving ...string) {
 func (c *cluster) table(n string) steering.Table {
 	t := steering.Table{Self: n, Nodes: slices.Sorted(slices.Values(slices.Concat(c.nodes, c.others))), Sets: map[string]steering.Set{},
 		Addresses: map[netip.Addr]string{vips[0]: c.setName, vips[1]: c.setName}, Egress: c.egress[n]}
-	if c.before != "" {
-		t.Before = map[netip.Addr]string{vips[0]: c.before, vips[1]: c.before}
+	search := steering.Search{Addresses: vips, Ask: without(c.nodes, n)}
+	if c.search != nil {
+		c.search(n, &search)
 	}
-	l := steering.LikelyOf(n, slices.Values(c.likely))
-	t.Likely = map[netip.Addr]steering.Likely{vips[0]: l, vips[1]: l}
+	t.Searches = []steering.Search{search}
 	if c.setName != steering.EntryNode {
 		t.Sets[c.setName] = c.set
 	}
@@ -220,17 +228,26 @@ func (c *cluster) table(n string) steering.Table {
 	}
 	management, lan := steering.Link{Interface: "mgmt0", MAC: c.mac(n)}, steering.Link{Interface: cmp.Or(c.lan[n], "eth0"), MAC: c.mac(n)}
 	for _, p := range c.nodes {
-		turn := steering.InTurn
-		if other, is := c.turns[p]; is {
-			turn = other
-		}
 		if p != n {
-			peer := steering.Peer{Node: p, MAC: c.mac(p), HasIPv4: true, HasIPv6: true, Turn: turn, Marks: slices.Contains(c.earlier, p)}
+			peer := steering.Peer{Node: p, MAC: c.mac(p), HasIPv4: true, HasIPv6: true}
 			lan.Peers, management.Peers = append(lan.Peers, peer), append(management.Peers, peer)
 		}
 	}
 	t.Links = []steering.Link{management, lan}
 	return t
+}
+
+func without(nodes []string, node string) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == node })
+}
+
+// askedLast makes all nodes take one for a node without rules.
+func (c *cluster) askedLast(last string) {
+	c.search = func(node string, s *steering.Search) {
+		if node != last {
+			s.Ask, s.Last = without(s.Ask, last), last
+		}
+	}
 }
 
 func (c *cluster) mac(node string) network.MAC { return network.MACFrom(c.hosts.Host(node).MAC) }
@@ -307,33 +324,15 @@ func spread(conns []*conn) map[string]int {
 
 // Planned changes break no connection: the address moves, and nodes cease to serve and return.
 func TestConnectionsSurvive(t *testing.T) {
-	for name, copies := range map[string]copier{"": dup, " on Talos": tee} {
+	for name, tee := range map[string]bool{"": false, " on Talos": true} {
 		t.Run("what is planned"+name, func(t *testing.T) {
 			c := newCluster(t)
 			for _, d := range c.drivers {
-				d.kernel.copies = copies
+				d.kernel.TEE = tee
 			}
 			c.connectionsSurvive()
 		})
 	}
-	t.Run("beside an earlier version", func(t *testing.T) {
-		c := newCluster(t)
-		if !c.writesMarks() {
-			t.Skip("needs a kernel that lets nftables write the reserved bits of the TCP header, before Linux 7.3")
-		}
-		c.earlier = []string{"n2"}
-		c.connectionsSurvive()
-	})
-}
-
-// writesMarks reports whether the kernel runs a rule beyond the expression that writes a mark.
-func (c *cluster) writesMarks() bool {
-	c.nft(lab.Client, "table ip marks { chain output { type filter hook output priority 0; tcp dport 8080 @th,96,8 set @th,96,8 | 2 reject with tcp reset; }; }")
-	conn, err := c.hosts.Dialer(lab.Client)(c.Context(), "tcp", netip.AddrPortFrom(c.hosts.Host("n1").IPv4, 8080).String())
-	if err == nil {
-		conn.Close()
-	}
-	return errors.Is(err, unix.ECONNREFUSED)
 }
 
 // During an upgrade, the address moves from a node that has no steering container yet.
@@ -341,7 +340,7 @@ func TestConnectionsOfANodeWithoutRulesSurvive(t *testing.T) {
 	c := newCluster(t)
 	c.owned("n2")
 	conns := c.connect(20)
-	c.turns["n2"], c.earlier = steering.Last, []string{"n2"}
+	c.askedLast("n2")
 	c.steers()
 	c.in("n2", c.drivers["n2"].Remove)
 	c.owned("n1")
@@ -369,12 +368,10 @@ func (c *cluster) connectionsSurvive() {
 	if spread(later)["n3"] > 0 {
 		t.Errorf("n3 serves new connections: %v", spread(later))
 	}
-	for _, turn := range []steering.Turn{steering.InTurn | steering.Last, steering.Last, steering.InTurn | steering.Last} {
-		c.turns["n3"] = turn
-		c.steers("n1", "n2")
-		c.alive("n3 has had no speaker for a while", append(conns, later...))
-	}
-	delete(c.turns, "n3")
+	c.askedLast("n3")
+	c.steers("n1", "n2")
+	c.alive("n3 is taken for a node without rules", append(conns, later...))
+	c.search = nil
 	c.steers("n2")
 	c.owned("n3")
 	c.alive("n1 serves no new connections either, and the address is at n3", append(conns, later...))
@@ -393,24 +390,6 @@ func (c *cluster) connectionsSurvive() {
 	}
 }
 
-// The address was moved twice. The former owner is asked first, and it asks the others.
-func TestFormerOwnerIsAskedFirst(t *testing.T) {
-	c := newCluster(t)
-	c.owned("n1")
-	c.steers()
-	old := c.connect(20)
-	c.owned("n2")
-	conns := c.connect(20)
-	c.owned("n3")
-	c.before = "n2"
-	c.steers()
-	c.alive("the address has moved", conns)
-	if passed := c.passedOn(); passed["n3>n1"] > 0 || passed["n3>n2"] == 0 {
-		t.Errorf("packets of n2's connections took the hops %v, want n3>n2 only", passed)
-	}
-	c.alive("the address has moved twice", old)
-}
-
 // passedOn returns how many packets of unknown connections each node has passed to another one, by "from>to".
 func (c *cluster) passedOn() map[string]uint64 {
 	c.Helper()
@@ -427,36 +406,6 @@ func (c *cluster) passedOn() map[string]uint64 {
 	return out
 }
 
-// If all nodes were asked at once, the order would depend on the bucket, and half of the packets would take another way.
-func TestLikelyNodesAreAskedBeforeAll(t *testing.T) {
-	c := newCluster(t)
-	c.owned("n2")
-	c.steers()
-	conns := c.connect(40)
-	for _, step := range []struct {
-		story, owner    string
-		serving, likely []string
-		want            []string
-	}{
-		{"one likely node", "n1", nil, []string{"n2"}, []string{"n1>n2"}},
-		{"two likely nodes", "n3", nil, []string{"n2", "n1"}, []string{"n1>n2", "n3>n1"}},
-		{"the serving node begins with the first one", "n1", []string{"n3"}, []string{"n3", "n2"}, []string{"n3>n2"}},
-		{"the node that knows is not among them", "n3", nil, []string{"n1"}, []string{"n1>n2", "n1>n3", "n3>n1", "n3>n2"}},
-	} {
-		c.likely = step.likely
-		c.owned(step.owner)
-		c.steers(step.serving...)
-		c.alive(step.story, conns) // delayed acknowledgements of the last step are sent too
-		before := c.passedOn()
-		c.alive(step.story, conns)
-		used := c.passedOn()
-		maps.DeleteFunc(used, func(hop string, packets uint64) bool { return packets == before[hop] })
-		if got := slices.Sorted(maps.Keys(used)); !slices.Equal(got, step.want) {
-			t.Errorf("%s: packets took the hops %v, want %v", step.story, got, step.want)
-		}
-	}
-}
-
 func TestConnectionsLingerOnANodeThatServesNoNewOnes(t *testing.T) {
 	c := newCluster(t)
 	c.owned("n1")
@@ -466,7 +415,7 @@ func TestConnectionsLingerOnANodeThatServesNoNewOnes(t *testing.T) {
 		table := c.table(node)
 		table.Served = map[netip.Addr]bool{vips[0]: true}
 		c.in(node, func() error {
-			f, err := Lingering(table)
+			f, err := conntrack.Lingering(table)
 			if got := []bool{f.MayHave(vips[0]), f.MayHave(vips[1])}; !slices.Equal(got, want) {
 				t.Errorf("%s serves %s. Connections to %v linger: %v, want %v", node, vips[0], vips, got, want)
 			}
@@ -493,7 +442,7 @@ func TestSegmentOutsideTheWindowBreaksNoConnection(t *testing.T) {
 	c.alive("a segment was outside of the window", conns)
 }
 
-// The last node that receives the packet sends the reset.
+// The node that would serve the packet sends the reset.
 func TestUnknownConnectionIsReset(t *testing.T) {
 	c := newCluster(t)
 	c.owned("n1")
@@ -512,37 +461,6 @@ func TestUnknownConnectionIsReset(t *testing.T) {
 		const header = 20
 		if tcp := b[min(n, header):n]; len(tcp) > tcpFlags && tcp[tcpFlags]&rst != 0 {
 			delete(want, binary.BigEndian.Uint16(tcp[2:]))
-		}
-	}
-}
-
-// The kernel does not translate the address of a reset of an unknown connection, nor that of a packet for another port than the Service's. The last
-// node that receives it could route it to the owner of the address.
-func TestPacketsOfUnknownConnectionsDoNotCirculate(t *testing.T) {
-	for _, earlier := range [][]string{nil, {"n2"}} {
-		c := newCluster(t)
-		if earlier != nil && !c.writesMarks() {
-			continue
-		}
-		for _, n := range c.nodes {
-			c.nft(n, "delete table inet firewall")
-		}
-		c.earlier = earlier
-		c.owned("n1")
-		c.steers()
-		raw, client := c.rawTCP(), c.hosts.Host(lab.Client).IPv4
-		const sent = 40
-		for port := uint16(1001); port <= 1000+sent/2; port++ {
-			send(t, raw, segment(netip.AddrPortFrom(client, port), netip.AddrPortFrom(vips[0], 80), 1, 1, rst))
-			send(t, raw, segment(netip.AddrPortFrom(client, port), netip.AddrPortFrom(vips[0], 81), 1, 1, ackPSH))
-		}
-		time.Sleep(300 * time.Millisecond) // circulating packets would be passed on thousands of times
-		passed := uint64(0)
-		for _, packets := range c.passedOn() {
-			passed += packets
-		}
-		if most := uint64(sent * len(c.nodes)); passed == 0 || passed > most {
-			t.Errorf("earlier versions on %v: %d packets were passed on %d times, want 1 to %d", earlier, sent, passed, most)
 		}
 	}
 }
@@ -598,6 +516,9 @@ func sequences(t *testing.T, c *conn) (sent, received int) {
 // Flags of TCP segments.
 const ackPSH, rst = 0x18, 0x04
 
+// Offsets in the TCP header.
+const tcpFlags, tcpChecksum = 13, 16
+
 // segment returns a TCP segment of an established connection over IPv4.
 func segment(from, to netip.AddrPort, sequence, acknowledged int, flags byte) []byte {
 	out := binary.BigEndian.AppendUint16(nil, from.Port())
@@ -644,6 +565,55 @@ func TestRulesAreRestoredAfterTheKernelHasLostThem(t *testing.T) {
 		if got := spread(c.connect(30)); len(got) != 3 {
 			t.Errorf("%s: connections are served by %v, want all three nodes", loss.story, got)
 		}
+	}
+}
+
+func TestDeadNodeIsBypassedBeforeItsBucketsMove(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers(c.nodes...)
+	before := c.table("n1")
+	c.nodes = c.nodes[:2]
+	d := c.drivers["n1"]
+	c.in("n1", func() error { return d.applier.Apply(rules.Bypassing(d.tables, before, c.table("n1"))...) })
+	if got := spread(c.connect(40)); got["n3"] > 0 || got["n2"] == 0 {
+		t.Errorf("connections are served by %v, want n1 and n2", got)
+	}
+}
+
+// An administrator has saved the firewall with Herald's tables, and reloads it when these are outdated.
+func TestSavedRulesHaveNoEffectAndAreReplaced(t *testing.T) {
+	for name, file := range map[string]struct{ begins, serving string }{
+		"after a flush":           {"flush ruleset\n", "n2"},
+		"beside the current ones": {"", "n3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.owned("n1")
+			c.drivers["n1"].Lasting = 0
+			c.steers(file.serving)
+			var saved []byte
+			c.in("n1", func() (err error) {
+				saved, err = exec.Command("nft", "list", "ruleset").Output()
+				return err
+			})
+			c.drivers["n1"].Lasting = time.Minute
+			c.steers("n3")
+			c.nft("n1", file.begins+string(saved))
+			if got := spread(c.connect(10)); got["n2"] > 0 {
+				t.Errorf("with the saved rules, connections are served by %v", got)
+			}
+			c.in("n1", func() error {
+				if c.drivers["n1"].Renew() == nil {
+					t.Error("Renew reports no error")
+				}
+				return nil
+			})
+			c.steers("n3")
+			if got := spread(c.connect(10)); got["n3"] < 10 {
+				t.Errorf("after the next Apply, connections are served by %v, want n3", got)
+			}
+		})
 	}
 }
 
@@ -694,8 +664,8 @@ func TestRulesAreRestoredAfterTheyHaveExpired(t *testing.T) {
 	}
 }
 
-// An answer was too large for a router. The router informs the node to which it sends the address's packets. The nodes
-// have bonds that choose their source MAC address (balance-alb), so that nodes do not recognize each other by it.
+// An answer was too large for a router. The router informs the node to which it sends the address's packets. Something
+// changes the source MAC addresses, so that nodes do not recognize each other by them.
 func TestICMPErrorsReachTheServingNode(t *testing.T) {
 	for _, serving := range [][]string{nil, {"n2"}} {
 		c := newCluster(t)
@@ -756,113 +726,4 @@ func tooBig(c *conn, number byte) []byte {
 		panic(err)
 	}
 	return b
-}
-
-// BenchmarkApply measures the cost of 2,000 Services, a tenth of which have the policy Local: to create the tables, to
-// change one Service, and to remove a dead node from all.
-func BenchmarkApply(b *testing.B) {
-	nettest.NeedNamespaces(b)
-	hosts, err := lab.NewHosts(b.Context(), lab.Options{Nodes: 3})
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer hosts.Close()
-	table := func(changed int, nodes ...string) steering.Table {
-		t := steering.Table{Self: "n1", Nodes: []string{"n1", "n2", "n3"}, Sets: map[string]steering.Set{}, Addresses: map[netip.Addr]string{}}
-		l := steering.Link{Interface: "eth0", MAC: network.MACFrom(hosts.Host("n1").MAC)}
-		for _, n := range nodes[1:] {
-			l.Peers = append(l.Peers, steering.Peer{Node: n, MAC: network.MACFrom(hosts.Host(n).MAC), HasIPv4: true, HasIPv6: true, Turn: steering.InTurn})
-		}
-		t.Links = []steering.Link{l}
-		for i := range 2000 {
-			set := steering.Set{}
-			for j, n := range nodes {
-				set.Nodes = append(set.Nodes, steering.Node{Name: n})
-				if i%10 == 0 { // pods are spread in many ways
-					set.Nodes[j].Weight = 1 + (i/10>>j)%8
-				}
-			}
-			if i == changed {
-				set.Nodes[0].Weight = 9
-			}
-			t.Sets[set.Name()] = set
-			t.Addresses[netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)})] = set.Name()
-		}
-		return t
-	}
-	all, one, less := table(-1, "n1", "n2", "n3"), table(10, "n1", "n2", "n3"), table(-1, "n1", "n2")
-	err = hosts.InNet("n1", func() error {
-		d := &Driver{Lasting: time.Minute}
-		defer d.Remove()
-		var first, change, avoided, death time.Duration
-		rounds := 0
-		for b.Loop() {
-			for _, step := range []struct {
-				t    steering.Table
-				took *time.Duration
-			}{{all, &first}, {one, &change}, {all, new(time.Duration)}, {less, &death}} {
-				began := time.Now()
-				if step.took == &death { // from then on, packets go to other nodes
-					if err := d.bypassGone(step.t); err != nil {
-						return err
-					}
-					avoided += time.Since(began)
-				}
-				if err := d.Apply(step.t); err != nil {
-					return err
-				}
-				*step.took += time.Since(began)
-			}
-			if err := d.Remove(); err != nil {
-				return err
-			}
-			rounds++
-		}
-		b.ReportMetric(float64(first.Milliseconds())/float64(rounds), "ms/all")
-		b.ReportMetric(float64(change.Microseconds())/1000/float64(rounds), "ms/change")
-		b.ReportMetric(float64(avoided.Microseconds())/1000/float64(rounds), "ms/death")
-		b.ReportMetric(float64(death.Milliseconds())/float64(rounds), "ms/death-tidied")
-		b.ReportMetric(float64(len(all.Sets)), "sets")
-		return nil
-	})
-	if err != nil {
-		b.Fatal(err)
-	}
-}
-
-// BenchmarkApplyInALargeCluster measures the cost of 100 nodes that serve an address together: to create the tables, to drain a node, and to remove a
-// dead one.
-func BenchmarkApplyInALargeCluster(b *testing.B) {
-	c := newCluster(b)
-	table := func(alive, serving int) steering.Table {
-		t := steering.Table{Self: "n001", Links: []steering.Link{{Interface: "eth0", MAC: c.mac("n1")}}}
-		var set steering.Set
-		for i := range 100 {
-			name := fmt.Sprintf("n%03d", i+1)
-			t.Nodes = append(t.Nodes, name)
-			if i > 0 && i < alive {
-				t.Links[0].Peers = append(t.Links[0].Peers, steering.Peer{Node: name, MAC: network.MAC{2, 5: byte(i)}, HasIPv4: true, HasIPv6: true, Turn: steering.InTurn})
-			}
-			if i < serving {
-				set.Nodes = append(set.Nodes, steering.Node{Name: name})
-			}
-		}
-		t.Sets, t.Addresses = map[string]steering.Set{set.Name(): set}, map[netip.Addr]string{vips[0]: set.Name(), vips[1]: set.Name()}
-		return t
-	}
-	took, d := map[string]time.Duration{}, c.drivers["n1"]
-	for b.Loop() {
-		for _, step := range []struct {
-			unit           string
-			alive, serving int
-		}{{"ms/all", 100, 100}, {"ms/drain", 100, 99}, {"ms/death", 99, 99}} {
-			t, began := table(step.alive, step.serving), time.Now()
-			c.in("n1", func() error { return d.Apply(t) })
-			took[step.unit] += time.Since(began)
-		}
-		c.in("n1", d.Remove)
-	}
-	for unit, sum := range took {
-		b.ReportMetric(sum.Seconds()*1000/float64(b.N), unit)
-	}
 }

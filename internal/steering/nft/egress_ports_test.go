@@ -19,7 +19,6 @@ import (
 	"golang.org/x/net/ipv4"
 
 	"heraldlb.io/herald/e2etest/lab"
-	"heraldlb.io/herald/internal/steering"
 )
 
 // each calls f for all connections, several at a time, and returns how many fail.
@@ -39,14 +38,14 @@ func each[T any](all []T, f func(T) error) int {
 	return int(failed.Load())
 }
 
-// A node gets ports from nodes of an earlier version, which do not say that they still use them.
+// A node joins and gets ports of other nodes, which have not yet said that they still use them.
 func TestPortInUseByAnotherNodeBreaksNoConnection(t *testing.T) {
 	c := newCluster(t)
 	c.addPods()
 	c.seen(lab.Client, 9000)
 	all := c.nodes
 	c.owned("n1")
-	c.leaving(func(_ string, e *steering.Egress) { e.Older = true })
+	c.leaving(nil)
 	c.nodes = all[:2]
 	c.steers()
 	to := netip.AddrPortFrom(c.hosts.Host(lab.Client).IPv4, 9000)
@@ -75,10 +74,9 @@ func TestPortInUseByAnotherNodeBreaksNoConnection(t *testing.T) {
 	}
 	c.nodes = all
 	c.steers()
-	newer := open(1500, "n3")
 	broken := each(old, func(conn *leaver) error { _, err := conn.source(); return err })
-	if broken > 0 || len(newer) < 1400 {
-		t.Errorf("a new node has opened %d connections, and %d of %d of other nodes are broken", len(newer), broken, len(old))
+	if broken > 0 {
+		t.Errorf("a node has joined, and %d of %d connections of other nodes are broken", broken, len(old))
 	}
 }
 
@@ -154,7 +152,7 @@ func (c *cluster) ping(node string, pod, to netip.Addr, size int) (err error) {
 	for b := make([]byte, 2*size); err == nil; {
 		socket.SetReadDeadline(time.Now().Add(time.Second))
 		var n int
-		if n, _, err = socket.ReadFrom(b); n == len(request) && b[0] == echoReply4 {
+		if n, _, err = socket.ReadFrom(b); n == len(request) && b[0] == byte(ipv4.ICMPTypeEchoReply) {
 			return nil
 		}
 	}

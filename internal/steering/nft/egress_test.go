@@ -21,6 +21,7 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/steering/conntrack"
 )
 
 // podsOf returns the addresses of a node's pod. For this test, they are addresses of the node's loopback interface.
@@ -311,11 +312,7 @@ func TestServerCallsFromThePortOfItsService(t *testing.T) {
 			t.Errorf("the call comes from %v, want %v", caller, want)
 		}
 		send(telephone, exchange[i], caller)
-		c.in("n1", func() error {
-			var all [][]byte
-			err := entries(false, func(_ entry, raw []byte) { all = append(all, slices.Clone(raw)) })
-			return errors.Join(err, forget(all))
-		})
+		c.forgetConnections("n1")
 		send(telephone, exchange[i], caller)
 	}
 }
@@ -338,7 +335,7 @@ func TestUseOfSourcePorts(t *testing.T) {
 	to := netip.AddrPortFrom(c.hosts.Host(lab.Client).IPv4, 9000)
 	table := c.table("n1")
 	use := func() (u steering.PortUse) {
-		c.in("n1", func() (err error) { u, err = PortUse(table); return err })
+		c.in("n1", func() (err error) { u, err = conntrack.PortUse(table); return err })
 		return u
 	}
 	all := use().Ports
@@ -371,34 +368,5 @@ func TestUseOfSourcePorts(t *testing.T) {
 	}
 	if failed := open(all); failed == 0 || len(sources) > all {
 		t.Errorf("n1 has %d ports and %d connections, and none failed", all, len(sources))
-	}
-}
-
-// The kernel's table may have 150,000 entries.
-func TestTableOfTheKernelIsOnlyReadForChangesOfThisNode(t *testing.T) {
-	pod := podsOf("n1")[0]
-	table := func(change func(*steering.Egress)) steering.Egress {
-		e := steering.Egress{Pods: map[netip.Addr]steering.Exit{pod: {Address: vips[0]}}, Servers: map[netip.AddrPort]uint16{},
-			Addresses: map[netip.Addr][]netip.Prefix{vips[0]: nil}, Holders: []int{0, 1}}
-		change(&e)
-		return e
-	}
-	before := table(func(*steering.Egress) {})
-	for _, c := range []struct {
-		story  string
-		change func(*steering.Egress)
-		reads  bool
-	}{
-		{"another node has released source ports", func(e *steering.Egress) { e.Holders = []int{0, 0}; e.Open.Add(1) }, false},
-		{"a node has joined", func(e *steering.Egress) { e.Hosts = []netip.Addr{netip.MustParseAddr("192.0.2.14")} }, false},
-		{"a pod is gone", func(e *steering.Egress) { e.Pods = nil }, true},
-		{"a pod keeps a port", func(e *steering.Egress) { e.Servers[netip.AddrPortFrom(pod, 5060)] = 5060 }, true},
-		{"a destination is excepted", func(e *steering.Egress) {
-			e.Addresses[vips[0]] = []netip.Prefix{netip.MustParsePrefix("203.0.113.0/24")}
-		}, true},
-	} {
-		if reads := changesSources(before, table(c.change)); reads != c.reads {
-			t.Errorf("%s: the table is read: %v, want %v", c.story, reads, c.reads)
-		}
 	}
 }

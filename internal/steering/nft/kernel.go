@@ -3,85 +3,72 @@ package nft
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
-	"os"
-	"strings"
+	"slices"
 
-	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"github.com/google/nftables/xt"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/internal/netfilter"
+	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/steering/rules"
 )
 
-// kernel holds the properties of the running kernel that affect the rules.
-type kernel struct {
-	// picksUp: connection tracking takes a packet in the middle of an unknown connection for a new connection, which is
-	// the default, and not for an invalid packet.
-	picksUp bool
-	copies  copier // how rules copy packets; 0 before the first detection
-	random  bool   // rules can use random numbers
-	uplinks []int  // the interfaces of the default routes
-}
-
-type copier int
-
-const (
-	dup copier = iota + 1 // nftables' own expression
-	tee                   // the target of iptables, the only one in the kernel of Talos
-)
-
-func (k kernel) detect() (kernel, error) {
-	loose, err := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_tcp_loose")
-	k.picksUp, k.uplinks = err != nil || strings.TrimSpace(string(loose)) != "0", defaultRoutes()
-	if k.copies == 0 {
-		k.random = try(random(1)) == nil
-	}
-	for c := dup; k.copies == 0; c++ {
-		err := try(c.toLoopback(four, 1))
-		if errors.Is(err, unix.ENOENT) && c < tee {
-			continue
+// tryExpressions adds to k which expressions the kernel has.
+func tryExpressions(k rules.Kernel) (rules.Kernel, error) {
+	err := netfilter.Try(rules.TryCopy(k))
+	if errors.Is(err, unix.ENOENT) && !k.TEE {
+		withTEE := k
+		withTEE.TEE = true
+		if err = netfilter.Try(rules.TryCopy(withTEE)); err == nil {
+			k = withTEE
 		}
-		if err != nil {
-			return k, fmt.Errorf("nftables can copy no packets (kernel options NFT_DUP_IPV4, or NFT_COMPAT and NETFILTER_XT_TARGET_TEE): %w", err)
-		}
-		k.copies = c
 	}
+	if err != nil {
+		return k, fmt.Errorf("nftables cannot copy packets (kernel options NFT_DUP_IPV4, or NFT_COMPAT and NETFILTER_XT_TARGET_TEE): %w",
+			err)
+	}
+	k.NoRandom = netfilter.Try(rules.TryRandom()) != nil
 	return k, nil
 }
 
-// random sets r2 to a random number below n.
-func random(n int) exprs {
-	return exprs{&expr.Numgen{Register: r2, Modulus: uint32(n), Type: unix.NFT_NG_RANDOM}}
-}
-
-// try checks whether the kernel supports a rule: it adds the rule and removes it in the same transaction.
-func try(rule exprs) error {
-	conn, err := connect()
+// withInterfaces adds to k the interfaces of the links and of the default routes.
+func withInterfaces(k rules.Kernel, links []steering.Link) (rules.Kernel, error) {
+	all, err := net.Interfaces()
 	if err != nil {
-		return err
+		return k, fmt.Errorf("list interfaces: %w", err)
 	}
-	t := conn.AddTable(&nftables.Table{Name: "herald-try", Family: four.table})
-	chain := conn.AddChain(&nftables.Chain{Name: "rule", Table: t})
-	conn.AddRule(&nftables.Rule{Table: t, Chain: chain, Exprs: rule})
-	conn.DelTable(t)
-	return conn.Flush()
+	uplinks := defaultRoutes()
+	k.Interfaces, k.Uplinks = map[string]int{}, nil
+	for _, i := range all {
+		isUplink := slices.Contains(uplinks, i.Index)
+		if isUplink {
+			k.Uplinks = append(k.Uplinks, i.Name)
+		}
+		if isUplink || slices.ContainsFunc(links, func(l steering.Link) bool { return l.Interface == i.Name }) {
+			k.Interfaces[i.Name] = i.Index
+		}
+	}
+	slices.Sort(k.Uplinks)
+	return k, nil
 }
 
-// toLoopback returns the expressions that send a copy of the packet to the loopback interface, which has this index.
-func (c copier) toLoopback(f family, index int) exprs {
-	gateway := netip.IPv6Loopback()
-	if f.name == four.name {
-		gateway = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+// defaultRoutes returns the interfaces of the default routes, sorted.
+func defaultRoutes() (out []int) {
+	// Only a default route leads to these reserved addresses. Looking up one route is cheap, however many there are.
+	for _, beyond := range []string{"240.0.0.1", "3fff::1"} {
+		found, err := netlink.RouteGetWithOptions(netip.MustParseAddr(beyond).AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
+		if err != nil {
+			continue // this family has no default route
+		}
+		for _, r := range found {
+			out = append(out, r.LinkIndex)
+			for _, hop := range r.MultiPath {
+				out = append(out, hop.LinkIndex)
+			}
+		}
 	}
-	if c == tee {
-		info := make([]byte, 40) // struct xt_tee_tginfo: gateway, interface, and a pointer for the kernel's use
-		copy(info, gateway.AsSlice())
-		copy(info[16:], loopback)
-		return exprs{&expr.Target{Name: "TEE", Rev: 1, Info: (*xt.Unknown)(&info)}}
-	}
-	return exprs{
-		&expr.Immediate{Register: r1, Data: gateway.AsSlice()},
-		&expr.Immediate{Register: r2, Data: native(uint32(index))},
-		&expr.Dup{RegAddr: r1, RegDev: r2, IsRegDevSet: true},
-	}
+	slices.Sort(out)
+	return slices.Compact(out)
 }

@@ -2,14 +2,13 @@ package nft
 
 import (
 	"errors"
-	"hash/fnv"
 	"net/netip"
-	"slices"
 	"time"
 
-	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/internal/netfilter"
+	"heraldlb.io/herald/internal/steering/rules"
 )
 
 const (
@@ -19,7 +18,7 @@ const (
 	probeTimeout = 500 * time.Millisecond
 )
 
-// probe sends packets through the loopback interface, as lookup does, because firewalls may drop them there.
+// probe sends packets through the loopback interface, as a search does, because firewalls may drop them there.
 type probe struct {
 	next time.Time
 	lost string // the result of the last one
@@ -38,26 +37,27 @@ func (d *Driver) blocked(now time.Time) string {
 
 // sendProbes sends a packet to one address of each IP version, and returns the first that does not arrive on the loopback interface.
 func (d *Driver) sendProbes() (lost string, err error) {
-	var addresses []netip.Addr
-	for _, f := range families {
-		for addr := range d.applied.Addresses {
-			if f.has(addr) {
-				addresses = append(addresses, addr)
-				break
-			}
-		}
+	addresses := map[bool]netip.Addr{} // by whether it is IPv4
+	for addr := range d.applied.Addresses {
+		addresses[addr.Is4()] = addr
 	}
-	arrived, remove, err := d.catchProbes()
-	if err != nil {
+	name := d.name() + "-probe"
+	tables := rules.Probe(name, d.kernel)
+	var applier netfilter.Applier
+	if err := applier.Apply(tables...); err != nil {
 		return "", err
 	}
-	defer func() { err = errors.Join(err, remove()) }()
+	defer func() { err = errors.Join(err, applier.Apply(rules.Absent(name)...)) }()
+	arrived := func() (uint64, error) {
+		packets, err := netfilter.Packets(tables[0])
+		return packets[rules.ProbeCounter], err
+	}
 	for _, addr := range addresses {
 		before, err := arrived()
 		if err != nil {
 			return "", err
 		}
-		if err := sendProbe(addr, d.probePriority()); err != nil {
+		if err := sendProbe(addr, rules.ProbePriority(name)); err != nil {
 			continue // this node has no route for this IP version, so that nothing is known
 		}
 		for sent, is := time.Now(), before; is == before; time.Sleep(time.Millisecond) {
@@ -72,14 +72,7 @@ func (d *Driver) sendProbes() (lost string, err error) {
 	return "", nil
 }
 
-// probePriority identifies the probes of this Driver. The kernel has no other use for these values.
-func (d *Driver) probePriority() uint32 {
-	h := fnv.New32a()
-	h.Write([]byte(d.name()))
-	return h.Sum32() &^ (1 << 31)
-}
-
-// sendProbe sends the first packet of a connection. The rules of catchProbes let it leave the node through no other interface.
+// sendProbe sends the first packet of a connection. The tables of rules.Probe let it leave the node through no other interface.
 func sendProbe(to netip.Addr, priority uint32) error {
 	var address unix.Sockaddr = &unix.SockaddrInet4{Port: 80, Addr: [4]byte(to.AsSlice()[:4])}
 	domain := unix.AF_INET
@@ -98,52 +91,4 @@ func sendProbe(to netip.Addr, priority uint32) error {
 		return err
 	}
 	return nil
-}
-
-// catchProbes adds tables that copy probes to the loopback interface, like the packets of lookup, and drop them there. arrived returns how
-// many have arrived.
-func (d *Driver) catchProbes() (arrived func() (uint64, error), remove func() error, err error) {
-	devices, err := indices()
-	if err != nil {
-		return nil, nil, err
-	}
-	conn, err := connect()
-	if err != nil {
-		return nil, nil, err
-	}
-	own := tablesOf(d.name() + "-probe")
-	accept, isProbe := nftables.ChainPolicyAccept, exprs{meta(expr.MetaKeyPRIORITY), equal(native(d.probePriority())...)}
-	base := func(t *nftables.Table, device string, hook *nftables.ChainHook, priority nftables.ChainPriority, rule exprs) *nftables.Chain {
-		replaceTable(conn, t)
-		c := conn.AddChain(&nftables.Chain{Name: "probe", Table: t, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: &priority, Policy: &accept, Device: device})
-		conn.AddRule(&nftables.Rule{Table: t, Chain: c, Exprs: slices.Concat(isProbe, rule)})
-		return c
-	}
-	counting := base(own[nftables.TableFamilyNetdev], loopback, nftables.ChainHookIngress, -510, exprs{&expr.Counter{}, verdict(expr.VerdictDrop, "")})
-	for _, f := range families {
-		index := devices[loopback]
-		base(own[f.table], "", nftables.ChainHookOutput, -310, slices.Concat(exprs{meta(expr.MetaKeyOIF), notEqual(native(uint32(index))...)},
-			d.kernel.copies.toLoopback(f, index), exprs{verdict(expr.VerdictDrop, "")}))
-	}
-	if err := conn.Flush(); err != nil {
-		return nil, nil, err
-	}
-	arrived = func() (packets uint64, err error) {
-		rules, err := conn.GetRules(counting.Table, counting)
-		for _, r := range rules {
-			for _, e := range r.Exprs {
-				if counter, ok := e.(*expr.Counter); ok {
-					packets += counter.Packets
-				}
-			}
-		}
-		return packets, err
-	}
-	remove = func() error {
-		for _, t := range own {
-			conn.DelTable(t)
-		}
-		return conn.Flush()
-	}
-	return arrived, remove, nil
 }

@@ -107,7 +107,8 @@ func (c twoNetworks) table(node string, set steering.Set) steering.Table {
 	}
 	other := map[string]string{"n1": "n2", "n2": "n1"}[node]
 	t.Links = []steering.Link{{Interface: "eth0", MAC: network.MACFrom(c.Host(node).MAC),
-		Peers: []steering.Peer{{Node: other, MAC: network.MACFrom(c.Host(other).MAC), HasIPv4: true, HasIPv6: true, Turn: steering.InTurn}}}}
+		Peers: []steering.Peer{{Node: other, MAC: network.MACFrom(c.Host(other).MAC), HasIPv4: true, HasIPv6: true}}}}
+	t.Searches = []steering.Search{{Addresses: vips, Ask: []string{other}}}
 	return t
 }
 
@@ -172,10 +173,11 @@ func TestAnswersLeaveByTheWayRequestsCame(t *testing.T) {
 			t.Errorf("from %s: %v", from, err)
 		}
 	}
-	c.run("n1", "nft list ruleset >/dev/null") // it cannot show all rules that the kernel accepts
-	c.run("n1", "nft flush set netdev herald-return works")
+	c.returns["n1"].Lasting = 0
+	c.apply("n1")
 	fails("after the rules have expired")
 
+	c.returns["n1"].Lasting = time.Minute
 	c.apply("n1")
 	c.run("n1", "ip route del default; ip -6 route del default")
 	c.apply("n1")
@@ -205,10 +207,20 @@ func TestAnswersFindSilentClients(t *testing.T) {
 			c.apply("n1")
 			others()
 		}},
+		{"the container replaces that of build 9a0b47c, which knew the last router", func() {
+			c.run("n1", fmt.Sprintf(`nft delete table netdev herald-return; nft -f - <<END
+table netdev herald-return {
+	map last4-eth0 { type ipv4_addr : ether_addr; flags dynamic,timeout; elements = { %s timeout 1h : %s }; }
+	map last6-eth0 { type ipv6_addr : ether_addr; flags dynamic,timeout; elements = { %s timeout 1h : %[2]s }; }
+}
+END`, vips[0], c.Host(lab.Router).MAC, vips[1]))
+			c.returns["n1"] = &Return{Lasting: time.Minute}
+			c.apply("n1")
+		}},
 		{"the router is replaced", func() {
 			c.run(lab.Router, "ip link set eth0 address 02:00:00:00:09:01")
-			c.owned("n1")                                           // the new router does not know its neighbors
-			c.run("n1", "nft flush set netdev herald-return alive") // as after five seconds
+			c.owned("n1")                                                // the new router does not know its neighbors
+			c.run("n1", "nft flush set netdev herald-return alive-hops") // as after five seconds
 			others()
 		}},
 	} {
@@ -265,7 +277,7 @@ func TestAnswersOfOtherNodesLeaveByTheWayRequestsCame(t *testing.T) {
 	set.Nodes = set.Nodes[1:]
 	steer("n2")
 	c.owned("n2")
-	c.run("n2", "nft flush set netdev herald-return alive") // as after five seconds
+	c.run("n2", "nft flush set netdev herald-return alive-hops") // as after five seconds
 	if err := c.reach(lab.Remote); err != nil {
 		t.Error(err)
 	}

@@ -1,8 +1,9 @@
-package nft
+package proxy
 
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -10,9 +11,17 @@ import (
 
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/parts"
 )
 
-func TestProxiedFindsKubeProxyInEachMode(t *testing.T) {
+func TestMain(m *testing.M) {
+	if os.Getuid() == 0 {
+		parts.InstallForTests(parts.NFT, parts.IPTables)
+	}
+	os.Exit(m.Run())
+}
+
+func TestKubeProxyIsFoundInEachMode(t *testing.T) {
 	nettest.NeedNamespaces(t)
 	for name, c := range map[string]struct {
 		rules string
@@ -36,7 +45,7 @@ func TestProxiedFindsKubeProxyInEachMode(t *testing.T) {
 				if out, err := exec.Command("sh", "-ec", c.rules).CombinedOutput(); err != nil {
 					return fmt.Errorf("%w: %s", err, out)
 				}
-				return Proxied()
+				return Find()
 			})
 			if err != nil && strings.Contains(err.Error(), "do you need to insmod?") {
 				t.Skip("this kernel has no tables of iptables-legacy: ", err)
@@ -50,7 +59,7 @@ func TestProxiedFindsKubeProxyInEachMode(t *testing.T) {
 
 func TestFlushed(t *testing.T) {
 	there, now := false, time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	p := Proxy{Look: func() error {
+	p := Rules{Look: func() error {
 		if there {
 			return nil
 		}
@@ -78,7 +87,7 @@ func TestFlushed(t *testing.T) {
 
 func TestCheckAndFlushedLookOnce(t *testing.T) {
 	looks, now := 0, time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	p := Proxy{Look: func() error { looks++; return errNoProxy }}
+	p := Rules{Look: func() error { looks++; return errNoProxy }}
 	if err := p.Check(now); !errors.Is(err, errNoProxy) {
 		t.Errorf("without kube-proxy's rules, Check returns %v", err)
 	}

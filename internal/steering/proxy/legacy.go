@@ -1,4 +1,4 @@
-package nft
+package proxy
 
 import (
 	"bytes"

@@ -1,92 +1,49 @@
-package nft
+package conntrack
 
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net/netip"
-	"slices"
+	"time"
 
 	"github.com/mdlayher/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
-
-	"heraldlb.io/herald/internal/network"
-	"heraldlb.io/herald/internal/steering"
-)
-
-// The states of TCP connections in the kernel's table (enum tcp_conntrack).
-const (
-	tcpSynSent     = 1 // no answer yet
-	tcpEstablished = 3
 )
 
 const (
-	conntrack     = 1 << 8 // the subsystem of netfilter (NFNL_SUBSYS_CTNETLINK)
+	subsystem     = 1 << 8 // NFNL_SUBSYS_CTNETLINK
 	ctaStatusMask = 26
 	seenReply     = 1 << 1 // IPS_SEEN_REPLY
 )
 
 type flow struct{ from, to netip.AddrPort }
 
-// Unanswered removes connections to the addresses from the kernel's table if they already had no answer at the last
-// call. The kernel remembers for two minutes to which pod it has sent the first packet. If that pod's node is dead, the
-// client's next packet would go to the same pod.
-func (d *Driver) Unanswered(t steering.Table) error {
-	before, old := d.waiting, map[flow][]byte{}
-	d.waiting = map[flow]struct{}{}
-	err := connections(t, tcpSynSent, func(f flow, entry []byte) {
-		if _, again := before[f]; again {
-			old[f] = slices.Clone(entry)
-		} else {
-			d.waiting[f] = struct{}{}
-		}
-	})
-	return errors.Join(err, forget(slices.Collect(maps.Values(old))))
-}
+// answerTimeout limits the wait for the kernel's answer to a deletion. The library that lists entries has a limit of its own.
+const answerTimeout = 3 * time.Second
 
 // forget deletes entries of the kernel's table.
 func forget(entries [][]byte) error {
-	var errs []error
+	if len(entries) == 0 {
+		return nil
+	}
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return fmt.Errorf("forget connections: %w", err)
+	}
+	defer conn.Close()
+	header := netlink.Header{Type: subsystem | nl.IPCTNL_MSG_CT_DELETE, Flags: netlink.Request | netlink.Acknowledge}
 	for _, entry := range entries {
-		req := nl.NewNetlinkRequest(conntrack|nl.IPCTNL_MSG_CT_DELETE, unix.NLM_F_ACK)
-		req.AddRawData(entry)
-		if _, err := req.Execute(unix.NETLINK_NETFILTER, 0); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, fmt.Errorf("forget a connection: %w", err))
+		if err = conn.SetDeadline(time.Now().Add(answerTimeout)); err == nil {
+			_, err = conn.Execute(netlink.Message{Header: header, Data: entry})
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("forget a connection: %w", err)
 		}
 	}
-	return errors.Join(errs...)
-}
-
-// Connections returns the number of established TCP connections to the addresses that this node serves. Connections
-// that it only forwards are not in the kernel's table.
-func Connections(t steering.Table) (n int, err error) {
-	err = connections(t, tcpEstablished, func(flow, []byte) { n++ })
-	return n, err
-}
-
-// Lingering returns the addresses to which this node has established TCP connections although it serves no new ones.
-func Lingering(t steering.Table) (out network.AddressFilter, err error) {
-	if len(t.Served) == len(t.Addresses) {
-		return out, nil
-	}
-	err = connections(t, tcpEstablished, func(f flow, _ []byte) {
-		if t.Lingers(f.to.Addr()) {
-			out.Add(f.to.Addr())
-		}
-	})
-	return out, err
-}
-
-// connections calls each for the TCP connections to the addresses in a state.
-func connections(t steering.Table, state uint8, each func(f flow, entry []byte)) error {
-	return entries(state == tcpSynSent, func(e entry, raw []byte) {
-		if _, ours := t.Addresses[e.to.Addr()]; ours && e.protocol == unix.IPPROTO_TCP && e.state == state {
-			each(e.flow, raw)
-		}
-	})
+	return nil
 }
 
 // entry is an entry of the kernel's table.
@@ -101,7 +58,7 @@ type entry struct {
 // make requests to the kernel. If unanswered is set, newer kernels only return entries without an answer.
 func entries(unanswered bool, each func(e entry, raw []byte)) error {
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		req := nl.NewNetlinkRequest(conntrack|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
+		req := nl.NewNetlinkRequest(subsystem|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
 		req.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: nl.NFNETLINK_V0})
 		if unanswered {
 			req.AddData(nl.NewRtAttr(nl.CTA_STATUS, make([]byte, 4)))

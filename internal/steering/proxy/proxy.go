@@ -1,13 +1,13 @@
-package nft
+// Package proxy finds out whether the kernel has the rules of kube-proxy. It only reads them, and needs CAP_NET_ADMIN.
+package proxy
 
 import (
 	"errors"
-	"fmt"
 	"net"
-	"slices"
 	"time"
 
-	"github.com/google/nftables"
+	"heraldlb.io/herald/internal/netfilter"
+	"heraldlb.io/herald/internal/ruleset"
 )
 
 var errNoProxy = errors.New("the packet filter has no rules of kube-proxy: if eBPF replaces it, as with Cilium or Calico, packets do not get that far. See docs/steering.md")
@@ -16,9 +16,9 @@ var errNoProxy = errors.New("the packet filter has no rules of kube-proxy: if eB
 // longer were removed on purpose.
 const rewriteInterval = time.Hour + time.Minute
 
-// Proxy checks whether the kernel has the rules of kube-proxy. It is not safe for concurrent use.
-type Proxy struct {
-	Look func() error // Proxied, except in tests
+// Rules checks whether the kernel has the rules of kube-proxy. It is not safe for concurrent use.
+type Rules struct {
+	Look func() error // Find, except in tests
 
 	seen   time.Time // when the rules were last found
 	looked time.Time
@@ -26,7 +26,7 @@ type Proxy struct {
 }
 
 // Check returns why the node does not forward Services' traffic to pods, or nil. It may notice that after a minute.
-func (p *Proxy) Check(now time.Time) error {
+func (p *Rules) Check(now time.Time) error {
 	if now.Sub(p.seen) <= time.Minute {
 		return nil
 	}
@@ -35,12 +35,12 @@ func (p *Proxy) Check(now time.Time) error {
 
 // Flushed reports whether the rules have been removed, for example by the reload of a firewall. Traffic for Services
 // then reaches no pod. kube-proxy still reports that it is healthy, because it writes only what has changed.
-func (p *Proxy) Flushed(now time.Time) bool {
+func (p *Rules) Flushed(now time.Time) bool {
 	return errors.Is(p.look(now), errNoProxy) && now.Sub(p.seen) < rewriteInterval
 }
 
 // look calls Look at most once per second, because Look may read thousands of rules.
-func (p *Proxy) look(now time.Time) error {
+func (p *Rules) look(now time.Time) error {
 	if now.Sub(p.looked) >= time.Second {
 		p.looked, p.err = now, p.Look()
 		if p.err == nil {
@@ -50,25 +50,15 @@ func (p *Proxy) look(now time.Time) error {
 	return p.err
 }
 
-// Proxied returns an error if the packet filter does not forward Services' traffic to pods.
-func Proxied() error {
-	conn, err := connect()
-	if err != nil {
-		return err
-	}
-	tables, err := conn.ListTables()
-	if err != nil {
-		return fmt.Errorf("list nftables' tables: %w", err)
-	}
-	if slices.ContainsFunc(tables, func(t *nftables.Table) bool { return t.Name == "kube-proxy" }) {
-		return nil
-	}
-	for _, t := range tables { // mode iptables, with nftables
-		if t.Name != "nat" {
-			continue
+// Find returns an error if the packet filter does not forward Services' traffic to pods.
+func Find() error {
+	for _, family := range []ruleset.Family{ruleset.IPv4, ruleset.IPv6} {
+		if has, err := netfilter.HasTable(ruleset.Table{Family: family, Name: "kube-proxy"}); has || err != nil {
+			return err
 		}
-		if _, err := conn.ListChain(t, "KUBE-SERVICES"); err == nil {
-			return nil
+		// Mode iptables, with nftables.
+		if has, err := netfilter.HasChain(ruleset.Table{Family: family, Name: "nat"}, "KUBE-SERVICES"); has || err != nil {
+			return err
 		}
 	}
 	if _, err := net.InterfaceByName("kube-ipvs0"); err == nil {

@@ -1,0 +1,187 @@
+package serving
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// reportTime is how long a node still holds an address after it has got its last connections, even if it does not report them. It
+// reports them at once, so this only has to outlast a slow message.
+const reportTime = 10 * time.Second
+
+// holders is what this node remembers of the nodes that may have connections to an address. A node holds an address while it can
+// get connections, and then until it reports that it has none, or is dead. So a report that is missing costs hops, and breaks
+// nothing.
+type holders struct {
+	receivers []string             // can get new connections; sorted
+	former    map[string]time.Time // when each one stopped being a receiver
+}
+
+// update sets the receivers, and forgets the former ones whose reports are to be trusted.
+func (h *holders) update(receivers []string, peers map[string]peer, now time.Time, soon func(time.Time)) {
+	for _, node := range h.receivers {
+		if _, stays := slices.BinarySearch(receivers, node); !stays {
+			h.former[node] = now
+		}
+	}
+	h.receivers = receivers
+	for node, since := range h.former {
+		if p, alive := peers[node]; !alive || p.reports && now.Sub(since) >= reportTime {
+			delete(h.former, node)
+		} else {
+			soon(since.Add(reportTime))
+		}
+	}
+}
+
+// search finds the holders of the addresses of one table.
+type search struct {
+	*Planner
+	silent    []string                // peers with rules and without a current report: they can have connections to any address
+	lingering []string                // peers that have reported connections
+	calling   map[netip.Addr][]string // the nodes of the pods that connect to the outside from an address
+	routed    map[string][]string     // see selected, by the indices of the advertisements
+}
+
+// addSearches adds to a table for which addresses this node gets connections, and which nodes it asks for those that it does not know.
+func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.Time)) {
+	f := s.newSearch()
+	maps.DeleteFunc(s.holders, func(addr netip.Addr, _ *holders) bool { return len(s.cluster.Holders[addr]) == 0 })
+	t.Served = map[netip.Addr]bool{}
+	index := map[string]int{} // into t.Searches, by its nodes
+	for _, addr := range slices.SortedFunc(maps.Keys(t.Addresses), netip.Addr.Compare) {
+		if s.holders[addr] == nil {
+			s.holders[addr] = &holders{former: map[string]time.Time{}}
+		}
+		h := s.holders[addr]
+		h.update(f.receivers(addr, t.Sets[t.Addresses[addr]]), s.peers, now, soon)
+		if slices.Contains(h.receivers, t.Self) {
+			t.Served[addr] = true
+		}
+		one := f.among(addr, h)
+		if len(one.Ask)+len(one.Copy) == 0 && one.Last == "" {
+			continue
+		}
+		key := strings.Join(one.Ask, " ") + "/" + strings.Join(one.Copy, " ") + "/" + one.Last
+		at, known := index[key]
+		if !known {
+			at, index[key] = len(t.Searches), len(t.Searches)
+			t.Searches = append(t.Searches, one)
+		}
+		t.Searches[at].Addresses = append(t.Searches[at].Addresses, addr)
+	}
+}
+
+func (s *Planner) newSearch() search {
+	f := search{Planner: s, calling: map[netip.Addr][]string{}, routed: map[string][]string{}}
+	for name, p := range s.peers {
+		// Build 9a0b47c reports its connections late.
+		if p.rules == network.PassingRules || p.rules == network.AnsweringRules && !p.reports {
+			f.silent = append(f.silent, name)
+		} else if p.Lingering != (network.AddressFilter{}) {
+			f.lingering = append(f.lingering, name)
+		}
+	}
+	for _, a := range s.applicants() {
+		for _, held := range a.Held {
+			f.calling[held.Addr] = slices.AppendSeq(f.calling[held.Addr], maps.Values(a.Pods))
+		}
+	}
+	return f
+}
+
+// among returns how to search the other holders of an address.
+func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
+	nodes := slices.AppendSeq(slices.Concat(h.receivers, f.silent), maps.Keys(h.former))
+	for _, node := range f.lingering {
+		if lingering := f.peers[node].Lingering; lingering.MayHave(addr) {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.Sort(nodes)
+	for _, node := range slices.Compact(nodes) {
+		switch p, alive := f.peers[node]; {
+		case !alive || p.unknownRules:
+		case p.rules == network.AnsweringRules:
+			out.Ask = append(out.Ask, node)
+		case p.rules == network.PassingRules:
+			out.Copy = append(out.Copy, node)
+		// Only one node without rules can be asked: the one that has stopped getting connections last.
+		case (out.Last == "" || h.former[node].After(h.former[out.Last])) && f.resets(node, addr):
+			out.Last = node
+		}
+	}
+	return out
+}
+
+// resets reports whether a node without rules resets a connection to an address that it does not know. Without an endpoint, or
+// without kube-proxy, it drops the packet, and the client hangs.
+func (f search) resets(node string, addr netip.Addr) bool {
+	if f.peers[node].ServicePathDown {
+		return false
+	}
+	return f.cluster.ReachOf(addr) != cluster.ReachSome || slices.Contains(f.withEndpoints(addr), node)
+}
+
+// withEndpoints returns the nodes with endpoints for an address whose externalTrafficPolicy is Local; sorted.
+func (f search) withEndpoints(addr netip.Addr) (out []string) {
+	for _, key := range f.cluster.Holders[addr] {
+		out = slices.AppendSeq(out, maps.Keys(f.cluster.Services[key].Of(addr).Nodes))
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// receivers returns the nodes that can get new connections with an address; sorted. set serves the address together.
+func (f search) receivers(addr netip.Addr, set steering.Set) []string {
+	out := slices.Concat(f.announcers(addr), f.calling[addr])
+	if owner := f.Owner(addr); owner != "" {
+		out = append(out, owner)
+	}
+	for _, n := range set.Nodes {
+		out = append(out, n.Name)
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// announcers returns the nodes to which routers may send the packets for an address.
+func (f search) announcers(addr netip.Addr) []string {
+	selected := f.selected(f.cluster.RoutedBy(addr, f.cluster.Holders[addr]))
+	if len(selected) == 0 || f.cluster.ReachOf(addr) != cluster.ReachSome {
+		return selected
+	}
+	return slices.DeleteFunc(f.withEndpoints(addr), func(node string) bool {
+		_, is := slices.BinarySearch(selected, node)
+		return !is
+	})
+}
+
+// selected returns the nodes that have a BGP peer, and that one of these BGPAdvertisements selects; sorted.
+func (f search) selected(advertisements []int) []string {
+	if len(advertisements) == 0 {
+		return nil
+	}
+	key := fmt.Sprint(advertisements)
+	out, known := f.routed[key]
+	if known {
+		return out
+	}
+	for name, n := range f.cluster.Nodes {
+		selects := func(i int) bool { return f.cluster.Config.BGPAdvertisements[i].SelectsNode(n.Labels) }
+		if !n.Excluded && f.cluster.HasPeer(name) && slices.ContainsFunc(advertisements, selects) {
+			out = append(out, name)
+		}
+	}
+	slices.Sort(out)
+	f.routed[key] = out
+	return out
+}

@@ -1,0 +1,71 @@
+package serving
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// peer is another node that may be alive, and so may have connections.
+type peer struct {
+	network.Health // as it was last, if the node's speaker is away
+	// reports means that its speaker is there and steers, so that Lingering is up to date.
+	reports bool
+	// rules are those in its kernel. They stay there while its speaker or container is away.
+	rules network.Rules
+	// unknownRules means that it steers with a build before 9a0b47c. Nothing is known of what it does with a packet.
+	unknownRules bool
+}
+
+// updatePeers updates the other nodes. A node that was dead is new when it returns, because its kernel may have started anew.
+func (s *Planner) updatePeers(now time.Time) {
+	before := s.peers
+	s.peers = map[string]peer{}
+	update := func(m network.Member, present bool) {
+		p, known := before[m.Node]
+		switch {
+		case m.Health.Steers:
+			p.rules, p.unknownRules = m.Health.Rules, m.Health.Rules == network.NoRules
+		case !known && s.justStarted(now):
+			p.rules = m.Health.Rules
+		default: // its container may have replaced them already. What suits earlier rules suits later ones too
+			p.rules = min(p.rules, m.Health.Rules)
+		}
+		p.Health, p.reports = m.Health, present && m.Health.Steers
+		s.peers[m.Node] = p
+	}
+	for _, m := range s.unattended {
+		update(m, false)
+	}
+	for _, g := range s.cluster.Gone {
+		if may, _ := s.cluster.MayServe(g); may {
+			update(g.Member, false)
+		}
+	}
+	for name, m := range s.cluster.Members {
+		if len(m.Health.Interfaces) > 0 && name != s.cluster.Self {
+			update(m, true)
+		}
+	}
+}
+
+// links returns the interfaces of this node on which it reaches other nodes.
+func (s *Planner) links() (out []steering.Link) {
+	names := slices.Sorted(maps.Keys(s.peers))
+	for _, own := range s.cluster.Links {
+		l := steering.Link{Interface: own.Name, MAC: own.MAC}
+		for _, name := range names {
+			if i := own.SameLink(s.peers[name].Interfaces); i != nil {
+				l.Peers = append(l.Peers,
+					steering.Peer{Node: name, MAC: i.MAC, PortMACs: i.PortMACs, HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid()})
+			}
+		}
+		if len(l.Peers) > 0 && own.MAC != (network.MAC{}) {
+			out = append(out, l)
+		}
+	}
+	return out
+}

@@ -1,0 +1,80 @@
+package conntrack
+
+import (
+	"errors"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// TranslateAgain removes entries of the kernel's table for packets of pods that have another source than new ones would have. The next packet
+// then gets the right one. TCP connections keep their source, because a change would break them. before is the
+// zero Table if this process has just started.
+func TranslateAgain(before, now steering.Table) error {
+	if !changesSources(before.Egress, now.Egress) {
+		return nil
+	}
+	external := func(addr netip.Addr) bool {
+		_, was := before.Egress.Addresses[addr]
+		_, is := now.Egress.Addresses[addr]
+		return was || is
+	}
+	var wrong [][]byte
+	err := entries(false, func(e entry, raw []byte) {
+		pod, source := e.from.Addr(), e.source.Addr()
+		exit, leaves := now.Egress.Pods[pod]
+		was, did := before.Egress.Pods[pod]
+		if e.protocol == unix.IPPROTO_TCP || !leaves && !did || e.server != e.to.Addr() { // the latter is a connection to a Service of the cluster
+			return
+		}
+		right := leaves && source == exit.Address && (e.source.Port() == 0 || now.Holds(e.source.Port()))
+		if port, keeps := now.Egress.Servers[e.from]; keeps && e.protocol == unix.IPPROTO_UDP {
+			right = e.source == netip.AddrPortFrom(exit.Address, port)
+		}
+		excepted := did && !slices.Equal(before.Egress.Addresses[exit.Address], now.Egress.Addresses[exit.Address])
+		if excepted || !right && (external(source) || leaves != did || exit != was) {
+			wrong = append(wrong, slices.Clone(raw))
+		}
+	})
+	return errors.Join(err, forget(wrong))
+}
+
+// changesSources reports whether packets of this node's pods can have another source than before. To find out which ones do, the kernel's whole table is
+// read. What changes for other nodes must not cause that, because in a large cluster there is always something.
+func changesSources(before, now steering.Egress) bool {
+	return len(before.Pods)+len(now.Pods) > 0 &&
+		(!maps.Equal(before.Pods, now.Pods) || !maps.Equal(before.Servers, now.Servers) || !reflect.DeepEqual(before.Addresses, now.Addresses))
+}
+
+// PortUse returns how connections of this node's pods use its source ports. It reads the kernel's whole table, which takes time if that is large.
+func PortUse(t steering.Table) (out steering.PortUse, err error) {
+	first, last := steering.PortsIn(0)
+	out.Ports, out.Elsewhere = t.Egress.Open.Len()*int(last-first+1), &network.PortRanges{}
+	type use struct {
+		from     netip.Addr
+		to       netip.AddrPort
+		protocol uint8
+	}
+	used := map[use]int{}
+	err = entries(false, func(e entry, _ []byte) {
+		_, external := t.Egress.Addresses[e.source.Addr()]
+		if external && e.from.Addr() != e.source.Addr() && e.source.Port() != 0 {
+			used[use{e.source.Addr(), e.to, e.protocol}]++
+			if r := steering.RangeOf(e.source.Port()); !t.Egress.Open.Has(r) {
+				out.Elsewhere.Add(r)
+			}
+		}
+	})
+	for u, n := range used {
+		if n > out.Used {
+			out.Used, out.Destination = n, u.to.String()
+		}
+	}
+	return out, err
+}

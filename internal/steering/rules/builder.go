@@ -1,0 +1,150 @@
+package rules
+
+import (
+	"fmt"
+	"hash/fnv"
+	"iter"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	. "heraldlb.io/herald/internal/ruleset"
+)
+
+// builder collects the parts of a table. Each is added once, when a rule first needs it.
+type builder struct {
+	Table
+	deadline time.Time
+	has      map[string]bool // by kind and name
+}
+
+func newBuilder(family Family, name string, deadline time.Time) *builder {
+	return &builder{Table: Table{Family: family, Name: name}, deadline: deadline, has: map[string]bool{}}
+}
+
+// isNew reports whether the table lacks a part, which the caller then adds.
+func (b *builder) isNew(kind, name string) bool {
+	had := b.has[kind+name]
+	b.has[kind+name] = true
+	return !had
+}
+
+// chain adds a chain and returns its name. It is listed before the chains to which its rules lead.
+func (b *builder) chain(name string, rules func() []Rule) string { return b.hook(name, Hook{}, rules) }
+
+// hook is like chain, for a chain that the kernel runs.
+func (b *builder) hook(name string, hook Hook, rules func() []Rule) string {
+	if b.isNew("chain", name) {
+		at := len(b.Chains)
+		b.Chains = append(b.Chains, Chain{Name: name, Hook: hook})
+		content := rules()
+		b.Chains[at].Rules = content
+	}
+	return name
+}
+
+// set adds a set and returns its name. elements is nil for a dynamic set.
+func (b *builder) set(s Set, elements func() []Element) string {
+	if b.isNew("set", s.Name) {
+		if elements != nil {
+			s.Elements = elements()
+		}
+		b.Sets = append(b.Sets, s)
+	}
+	return s.Name
+}
+
+// addresses adds a set with the addresses of an IP version.
+func (b *builder) addresses(name string, v version, all iter.Seq[netip.Addr]) string {
+	return b.set(Set{Name: name, Key: Concat{v.destination}}, func() (out []Element) {
+		for _, addr := range v.sorted(all) {
+			out = append(out, Element{Key: Address(addr)})
+		}
+		return out
+	})
+}
+
+// verdicts adds a map with a verdict for each address of an IP version.
+func (b *builder) verdicts(name string, v version, all iter.Seq[netip.Addr], verdict func(netip.Addr) Verdict) string {
+	return b.set(Set{Name: name, Key: Concat{v.destination}, Data: Verdicts}, func() (out []Element) {
+		for _, addr := range v.sorted(all) {
+			out = append(out, Element{Key: Address(addr), Data: verdict(addr)})
+		}
+		return out
+	})
+}
+
+// count returns a statement that counts the packets to a node.
+func (b *builder) count(node string) Count {
+	name := Counter(node)
+	if b.isNew("counter", name) {
+		b.Counters = append(b.Counters, name)
+	}
+	return Count{Counter: name}
+}
+
+const deadlineChain = "deadline"
+
+// untilDeadline returns a rule that accepts all packets after the deadline.
+func (b *builder) untilDeadline() Rule {
+	return NewRule(Jump(b.chain(deadlineChain, func() []Rule { return deadlineRules(b.deadline) })))
+}
+
+func deadlineRules(deadline time.Time) []Rule {
+	return []Rule{NewRule(Above(Now, Time(deadline)), Accept).Because("Herald no longer renews these rules")}
+}
+
+// identifier joins the parts of a name so that nft can read it. A hash replaces the end of a long name. It also keeps names
+// apart in which characters had to be replaced.
+func identifier(parts ...string) string {
+	const longest = 64
+	name := strings.Join(parts, "-")
+	readable := strings.Map(func(r rune) rune {
+		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("-_.", r) {
+			return r
+		}
+		return '_'
+	}, name)
+	if readable == name && len(name) <= longest {
+		return name
+	}
+	hash := fnv.New64a()
+	hash.Write([]byte(name))
+	return fmt.Sprintf("%.*s-%x", longest/2, readable, hash.Sum64())
+}
+
+// version has the fields of an IP version.
+type version struct {
+	name                     string
+	family                   Family
+	protocol, icmp           Value
+	source, destination, ttl *Field
+	loopback                 netip.Addr
+}
+
+var (
+	four = version{"4", IPv4, ProtocolIPv4, ICMP, IPSource, IPDestination, IPTTL, netip.AddrFrom4([4]byte{127, 0, 0, 1})}
+	six  = version{"6", IPv6, ProtocolIPv6, ICMPv6, IP6Source, IP6Destination, IP6HopLimit, netip.IPv6Loopback()}
+
+	versions = []version{four, six}
+)
+
+func (v version) has(addr netip.Addr) bool { return addr.Is4() == (v == four) }
+
+// sorted returns the addresses of this version, each once.
+func (v version) sorted(all iter.Seq[netip.Addr]) (out []netip.Addr) {
+	for addr := range all {
+		if v.has(addr) {
+			out = append(out, addr)
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return slices.Compact(out)
+}
+
+func (v version) ttlBetween(first, last uint8) Between {
+	return Between{Field: v.ttl, First: Uint8(first), Last: Uint8(last)}
+}
+
+func (v version) setTTL(to uint8) Assign { return Assign{Field: v.ttl, To: Uint8(to)} }

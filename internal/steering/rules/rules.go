@@ -1,0 +1,96 @@
+// Package rules turns a steering.Table into nftables tables. It only computes. The files in testdata show the results.
+//
+// Steering has three tables. That of the family netdev sees packets before connection tracking and kube-proxy, and forwards
+// those that other nodes serve (steer.go, answers.go). Those of the two IP versions search for connections that this node
+// does not know (search.go), and translate connections of pods (egress.go).
+//
+// The rules have a deadline, after which the node serves all packets that reach it. It is a time of day, so that rules from
+// a saved file have no effect either. Two things have no deadline: a node sends back packets about which it is asked, and
+// it drops what the egress policy Required forbids.
+package rules
+
+import (
+	"slices"
+	"time"
+
+	. "heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// Kernel is what the rules depend on beside the Table.
+type Kernel struct {
+	// Interfaces has the index of each link and uplink that exists.
+	Interfaces map[string]int
+	// Uplinks are the interfaces of the default routes, sorted.
+	Uplinks []string
+	// TEE means that only iptables' target can copy packets. NoRandom means that rules have no random numbers.
+	TEE, NoRandom bool
+}
+
+// node is what all parts of the three tables are built from.
+type node struct {
+	steering.Table
+	kernel   Kernel
+	name     string // of the tables
+	deadline time.Time
+}
+
+// Steering returns the three tables of a name. Links whose interface does not exist are ignored.
+func Steering(name string, t steering.Table, k Kernel, deadline time.Time) []Table {
+	t.Links = slices.DeleteFunc(slices.Clone(t.Links), func(l steering.Link) bool { return k.Interfaces[l.Interface] == 0 })
+	n := node{t, k, name, deadline}
+	tables := []Table{n.netdevTable()}
+	for _, v := range versions {
+		b := newBuilder(v.family, name, deadline)
+		n.addSearch(b, v)
+		n.addEgress(b, v)
+		tables = append(tables, b.Table)
+	}
+	return tables
+}
+
+// Absent returns the three tables of a name without content, which removes them.
+func Absent(name string) []Table {
+	return []Table{{Family: Netdev, Name: name}, {Family: IPv4, Name: name}, {Family: IPv6, Name: name}}
+}
+
+// Renewed returns tables with another deadline.
+func Renewed(tables []Table, deadline time.Time) []Table {
+	tables = slices.Clone(tables)
+	for i, t := range tables {
+		if at := slices.IndexFunc(t.Chains, func(c Chain) bool { return c.Name == deadlineChain }); at >= 0 {
+			tables[i].Chains = slices.Clone(t.Chains)
+			tables[i].Chains[at].Rules = deadlineRules(deadline)
+		}
+	}
+	return tables
+}
+
+// Bypassing returns the tables for the Table before, in which nothing is sent to nodes that are gone now. This node serves their
+// packets. That change is small, while the one to the new tables can take long.
+func Bypassing(tables []Table, before, now steering.Table) []Table {
+	gone := map[string]bool{}
+	for _, p := range (node{Table: before}).paths() {
+		gone[p.chain()] = true
+	}
+	for _, p := range (node{Table: now}).paths() {
+		delete(gone, p.chain())
+	}
+	tables = slices.Clone(tables)
+	netdev := &tables[0]
+	netdev.Chains = slices.Clone(netdev.Chains)
+	for i, c := range netdev.Chains {
+		if gone[c.Name] {
+			netdev.Chains[i].Rules = []Rule{NewRule(Is(InputInterface, Loopback.Value()), Drop).Because("in a search")}
+		}
+	}
+	return tables
+}
+
+// Counter returns the name of the counter for packets to a node. In the netdev table, it counts those that the node serves.
+// In the other tables, it counts those of connections that this node does not know.
+func Counter(node string) string { return identifier("to", node) }
+
+func (n node) device(name string) Interface {
+	return Interface{Name: name, Index: n.kernel.Interfaces[name]}
+}

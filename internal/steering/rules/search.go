@@ -1,0 +1,272 @@
+package rules
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"heraldlb.io/herald/internal/network"
+	. "heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// The TTL tells a packet in a search from a client's. Hosts begin with 64, 128 or 255, so a client's packet arrives with one of
+// these values only after more than 100 hops.
+//
+// A node routes a packet that kube-proxy has no rule for, which lowers its TTL. The values are in this order, and apart, so that
+// such a packet neither becomes a question nor passes for one that comes back. Otherwise it would circle for ever.
+const (
+	// askTTL asks whether the receiver knows the connection.
+	askTTL = 148
+	// unsureTTL is like backTTL, but the packet is invalid for the sender. It may be outside the window of a connection that the
+	// sender has, or belong to a newer connection from the same port.
+	unsureTTL = 144
+	// backTTL says that the sender does not know the connection.
+	backTTL = 143
+	// lowestTTL is what is left of backTTL if routers bring the packet back. It begins no search.
+	lowestTTL = backTTL - 8
+)
+
+// The rules of build 9a0b47c search with TTLs up to earlierSearchTTL. With earlierCopyTTL, they keep a packet if they know its
+// connection, and drop it otherwise.
+const earlierCopyTTL, earlierSearchTTL = 12, 15
+
+const (
+	// questionsPerSecond limits the questions of a node in searches that find nothing, for each Search. A stranger can cause these
+	// at will. Beyond the limit, no search begins for the address during floodTime, except for connections that were found before.
+	questionsPerSecond = 1000
+	floodTime          = time.Second
+	// foundTime is how long a connection that was found is searched for despite a flood, after its last packet.
+	foundTime = 10 * time.Minute
+	// unsureTime is longer than any search.
+	unsureTime = time.Second
+	// maxRemembered limits each of these memories. A connection needs about 100 bytes.
+	maxRemembered = 1 << 16
+)
+
+// afterTracking is the priority of a chain between connection tracking and kube-proxy.
+const afterTracking = -150
+
+// search builds the rules of one IP version that find the node that knows a connection.
+type search struct {
+	node
+	*builder
+	version
+	paths map[string][]path // by node, one for each link on which it has an address of this version
+	flow  Concat            // identifies a connection well enough
+}
+
+func (n node) addSearch(b *builder, v version) {
+	s := search{n, b, v, map[string][]path{}, Concat{v.source, SourcePort, v.destination}}
+	for _, p := range n.paths() {
+		if p.Has(v.loopback) {
+			s.paths[p.Node] = append(s.paths[p.Node], p)
+		}
+	}
+	b.hook("prerouting", Hook{Type: Filter, At: Prerouting, Priority: afterTracking}, func() []Rule {
+		unknown := Goto(b.chain("unknown", s.unknown))
+		return []Rule{
+			NewRule(AnyFlag{Field: State, Flags: InvalidOrNew}, FlagsDiffer{Field: TCPFlags, From: SYN, Among: SYNACK}, unknown),
+			NewRule(AnyFlag{Field: State, Flags: Invalid}, Is(Transport, v.icmp), unknown).Because("an error about a connection"),
+		}
+	})
+}
+
+// unknown returns the rules for packets of connections that this node does not know.
+func (s search) unknown() []Rule {
+	peers := s.set(Set{Name: "peers", Key: Concat{EtherSource}}, func() []Element { return s.byMAC(nil) })
+	asked := NewRule(Is(s.ttl, Uint8(askTTL)), In(EtherSource, peers), Goto(s.chain("asked", s.asked)))
+	deadline := s.untilDeadline()
+	searches := map[netip.Addr]Verdict{}
+	for _, one := range s.Searches {
+		if one = s.reachable(one); len(one.Addresses) > 0 {
+			verdict := Goto(s.chain(searchName("search", one), func() []Rule { return s.askInTurn(one) }))
+			for _, addr := range one.Addresses {
+				searches[addr] = verdict
+			}
+		}
+	}
+	addresses := s.verdicts("addresses", s.version, maps.Keys(s.Addresses), func(addr netip.Addr) Verdict {
+		if verdict, searched := searches[addr]; searched {
+			return verdict
+		}
+		return Accept
+	})
+	return []Rule{asked, deadline, NewRule(VerdictMap{Key: s.destination, Map: addresses}).Because("accept: no other node holds it")}
+}
+
+// asked returns the rules that send a packet back to the node that has asked.
+func (s search) asked() []Rule {
+	senders := s.set(Set{Name: "senders", Key: Concat{EtherSource}, Data: Verdicts}, func() []Element { return s.byMAC(s.passTo) })
+	return []Rule{
+		NewRule(s.sendWith(backTTL)),
+		NewRule(AnyFlag{Field: State, Flags: Invalid}, s.sendWith(unsureTTL)).Because("perhaps outside a window"),
+		NewRule(VerdictMap{Key: EtherSource, Map: senders}).Because("back to the node that asks"),
+	}
+}
+
+// byMAC returns an element for each MAC address of the other nodes. verdict is nil for a set.
+func (s search) byMAC(verdict func(node string) Verdict) (out []Element) {
+	seen := map[network.MAC]bool{}
+	for _, node := range slices.Sorted(maps.Keys(s.paths)) {
+		for _, mac := range s.macsOf(node) {
+			element := Element{Key: MAC(mac)}
+			if verdict != nil {
+				element.Data = verdict(node)
+			}
+			if !seen[mac] {
+				out, seen[mac] = append(out, element), true
+			}
+		}
+	}
+	return out
+}
+
+// macsOf returns the addresses from which frames of a node come, each once.
+func (s search) macsOf(node string) (out []network.MAC) {
+	for _, p := range s.paths[node] {
+		for _, mac := range append([]network.MAC{p.MAC}, p.PortMACs...) {
+			if !slices.Contains(out, mac) {
+				out = append(out, mac)
+			}
+		}
+	}
+	return out
+}
+
+// reachable returns a Search with only the addresses and nodes of this IP version. It has no addresses if no node is left.
+func (s search) reachable(one steering.Search) steering.Search {
+	unreachable := func(node string) bool { return len(s.paths[node]) == 0 }
+	out := steering.Search{
+		Ask:  slices.DeleteFunc(slices.Clone(one.Ask), unreachable),
+		Copy: slices.DeleteFunc(slices.Clone(one.Copy), unreachable),
+	}
+	if len(out.Copy) == 0 && !unreachable(one.Last) {
+		out.Last = one.Last
+	}
+	if len(out.Ask)+len(out.Copy) > 0 || out.Last != "" {
+		out.Addresses = s.sorted(slices.Values(one.Addresses))
+	}
+	return out
+}
+
+// searchName returns the name of a chain for a Search. Names of nodes have no underscores.
+func searchName(kind string, one steering.Search) string {
+	nodes := strings.Join(one.Ask, "_")
+	if len(one.Copy) > 0 {
+		nodes += "__copy_" + strings.Join(one.Copy, "_")
+	}
+	if one.Last != "" {
+		nodes += "__last_" + one.Last
+	}
+	return identifier(kind, nodes)
+}
+
+// askInTurn returns the rules of a Search. The sender of a packet that comes back shows whose turn is next.
+func (s search) askInTurn(one steering.Search) (rules []Rule) {
+	begin := Jump(s.chain("begin", s.begin))
+	end := Goto(s.chain(searchName("after", one), func() []Rule { return s.afterAsking(one) }))
+	turn := func(i int) []Statement {
+		if i == len(one.Ask) {
+			return []Statement{end}
+		}
+		return []Statement{s.sendWith(askTTL), s.passTo(one.Ask[i])}
+	}
+	if len(one.Copy) > 0 {
+		rules = append(rules, NewRule(Below(s.ttl, Uint8(earlierCopyTTL+1)), Drop).Because("a copy begins no search"))
+	} else if one.Last == "" {
+		rules = append(rules, NewRule(Is(s.ttl, Uint8(unsureTTL)), s.remember(Update, s.unsure(), unsureTime)))
+	}
+	for i, node := range one.Ask {
+		for _, mac := range s.macsOf(node) {
+			back := NewRule(s.ttlBetween(backTTL, unsureTTL), Is(EtherSource, MAC(mac)))
+			rules = append(rules, back.Then(turn(i+1)...).Because("back from "+identifier(node)))
+		}
+	}
+	return append(rules, NewRule(begin), NewRule(turn(0)...))
+}
+
+// begin returns the rules that decide whether a packet begins a search.
+func (s search) begin() []Rule {
+	return []Rule{
+		NewRule(s.ttlBetween(lowestTTL, askTTL), Drop).Because("left over from a search"),
+		NewRule(In(s.destination, s.flooded()), NotIn(s.flow, s.searched()), Accept).Because("as without steering"),
+		NewRule(s.remember(Update, s.searched(), foundTime)),
+	}
+}
+
+// afterAsking returns the rules for a packet that all nodes have sent back.
+func (s search) afterAsking(one steering.Search) (rules []Rule) {
+	switch {
+	case len(one.Copy) > 0:
+		rules = append(rules, NewRule(s.sendWith(earlierCopyTTL)).Because("for the rules of an earlier version"))
+		for _, node := range one.Copy {
+			rules = append(rules, NewRule(Jump(s.chain(identifier("copy-to", node), func() []Rule { return s.copyTo(node, Return) }))))
+		}
+		return append(rules, NewRule(Drop))
+	case one.Last != "":
+		return []Rule{NewRule(s.sendWith(askTTL), s.passTo(one.Last)).Because("it has no rules, and sends nothing back")}
+	case !s.NodeLost:
+		searches := max(questionsPerSecond/len(one.Ask), 1)
+		flood := Remember{Change: Update, Set: s.flooded(), Key: s.destination, Timeout: floodTime}
+		rules = append(rules, NewRule(OverLimit{PerSecond: searches, Burst: searches}, flood))
+	}
+	return append(rules, NewRule(Goto(s.chain("not-found", s.notFound))))
+}
+
+func (s search) notFound() []Rule {
+	return []Rule{
+		NewRule(s.remember(Delete, s.searched(), 0)),
+		NewRule(AnyFlag{Field: State, Flags: Invalid}, Drop).Because("kube-proxy would not translate it"),
+		NewRule(In(s.flow, s.unsure()), Drop).Because("a reset could end a connection of another node"),
+		NewRule(Accept).Because("as without steering"),
+	}
+}
+
+func (s search) searched() string {
+	return s.memory("searched", s.flow, "connections that other nodes know")
+}
+func (s search) unsure() string {
+	return s.memory("unsure", s.flow, "connections whose packet was invalid for another node")
+}
+func (s search) flooded() string {
+	return s.memory("flooded", Concat{s.destination}, "addresses for which too many searches find nothing")
+}
+
+func (s search) memory(name string, key Concat, comment string) string {
+	return s.set(Set{Name: name, Key: key, Size: maxRemembered, Comment: comment}, nil)
+}
+
+func (s search) remember(change Change, set string, timeout time.Duration) Remember {
+	return Remember{Change: change, Set: set, Key: s.flow, Timeout: timeout}
+}
+
+// sendWith sets the TTL so that a copy of the packet has this one. The kernel lowers the TTL of a copy.
+func (s search) sendWith(ttl uint8) Assign { return s.setTTL(ttl + 1) }
+
+// passTo returns the verdict that sends a packet to a node.
+func (s search) passTo(node string) Verdict {
+	return Goto(s.chain(identifier("to", node), func() []Rule { return s.copyTo(node, Drop) }))
+}
+
+// copyTo returns the rules that send a copy of a packet to a node. It stays on the link on which it has arrived, because the node
+// may drop it on another one (rp_filter).
+func (s search) copyTo(node string, then Verdict) (rules []Rule) {
+	for i, p := range slices.Backward(s.paths[node]) {
+		var rule Rule
+		if i > 0 {
+			rule = NewRule(Is(InputInterface, s.device(p.link.Interface).Value()))
+		}
+		rules = append(rules, rule.Then(s.count(node), Assign{Field: Priority, To: p.priority}, s.toLoopback(s.kernel), then))
+	}
+	return rules
+}
+
+// toLoopback copies a packet to the loopback interface, from where the netdev table sends it to another node. Copies that the
+// tables of the IP versions send through other interfaces themselves would be lost: the queueing discipline fq drops them while a
+// program on the node requests timestamps, and firewalls drop them as untracked.
+func (v version) toLoopback(k Kernel) Copy {
+	return Copy{Device: Loopback, Gateway: v.loopback, TEE: k.TEE}
+}

@@ -1,0 +1,208 @@
+package rules
+
+import (
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"net/netip"
+	"slices"
+
+	. "heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
+)
+
+const (
+	// beforeTracking is the priority of the netdev table's chains.
+	beforeTracking = -500
+	// hashSeed is the same on all nodes, and in all versions. It must differ from the seeds with which routers and switches
+	// distribute packets.
+	hashSeed = 0x68657261
+	// interactive (TC_PRIO_INTERACTIVE) gives a forwarded packet priority over this node's own ones, on interfaces that send
+	// important packets first. Otherwise, acknowledgements would wait behind this node's downloads, and slow down those of others.
+	interactive = 6
+)
+
+// path is another node on one of this node's links.
+type path struct {
+	steering.Peer
+	link steering.Link
+	// priority marks the packets that are to take this path. Firewalls change marks, but not priorities.
+	priority Value
+}
+
+// chain returns the name of the chain that sends frames on the path. Names of nodes have no underscores.
+func (p path) chain() string { return identifier("to", p.Node+"_"+p.link.Interface) }
+
+// paths returns the other nodes of each link. Those that have just been deleted are left out.
+func (n node) paths() (out []path) {
+	first := firstPriority(n.name)
+	for l, link := range n.Links {
+		for _, peer := range link.Peers {
+			if i, known := slices.BinarySearch(n.Nodes, peer.Node); known {
+				out = append(out, path{peer, link, Class(first + uint32(l*len(n.Nodes)+i))})
+			}
+		}
+	}
+	return out
+}
+
+// priorities is how many priorities belong to the tables of one name.
+const priorities = 1 << 16
+
+// firstPriority returns the first of them. Other programs use small numbers, or traffic classes such as 1:1.
+func firstPriority(name string) uint32 {
+	h := fnv.New32a()
+	h.Write([]byte(name))
+	return (h.Sum32()>>2 | 1<<30) &^ (priorities - 1)
+}
+
+// steer builds the netdev table.
+type steer struct {
+	node
+	*builder
+	paths []path
+}
+
+func (n node) netdevTable() Table {
+	s := steer{n, newBuilder(Netdev, n.name, n.deadline), n.paths()}
+	s.hook("from-searches", Hook{Type: Filter, At: Ingress, Device: Loopback, Priority: beforeTracking}, s.fromSearches)
+	egress := len(n.Egress.Addresses) > 0 && len(n.Links) > 0
+	if egress || len(n.Sets) > 0 {
+		for _, l := range n.Links {
+			s.addIngress(l)
+		}
+	}
+	for _, name := range n.kernel.Uplinks { // if each node has an uplink of its own, answers to pods arrive there
+		if egress && !slices.ContainsFunc(n.Links, func(l steering.Link) bool { return l.Interface == name }) {
+			s.addIngress(steering.Link{Interface: name})
+		}
+	}
+	return s.builder.Table
+}
+
+// fromSearches returns the rules that send packets from the loopback interface to other nodes.
+func (s steer) fromSearches() []Rule {
+	first := firstPriority(s.name)
+	ours := Between{Field: Priority, First: Class(first), Last: Class(first + priorities - 1)}
+	return []Rule{s.byPriority(), NewRule(ours, Drop).Because("its node has just been removed")}
+}
+
+// byPriority returns a rule that sends a packet on the path of its priority.
+func (s steer) byPriority() Rule {
+	paths := s.set(Set{Name: "paths", Key: Concat{Priority}, Data: Verdicts}, func() (out []Element) {
+		for _, p := range s.paths {
+			out = append(out, Element{Key: p.priority, Data: s.send(p)})
+		}
+		return out
+	})
+	return NewRule(VerdictMap{Key: Priority, Map: paths})
+}
+
+// send returns the verdict that sends a frame on a path.
+func (s steer) send(p path) Verdict {
+	return Goto(s.chain(p.chain(), func() []Rule {
+		return []Rule{
+			NewRule(IsNot(InputInterface, Loopback.Value()), s.count(p.Node)),
+			NewRule(
+				Assign{Field: RawSourceMAC, To: Raw(p.link.MAC[:]...)}, Assign{Field: RawDestinationMAC, To: Raw(p.MAC[:]...)},
+				Assign{Field: Priority, To: Class(interactive)}, Copy{Device: s.device(p.link.Interface)}, Drop,
+			).Because("with other MAC addresses"),
+		}
+	}))
+}
+
+// addIngress adds the rules that forward packets from an interface to the node that serves them.
+func (s steer) addIngress(l steering.Link) {
+	hook := Hook{Type: Filter, At: Ingress, Device: s.device(l.Interface), Priority: beforeTracking}
+	s.hook(identifier("ingress", l.Interface), hook, func() []Rule {
+		rules := []Rule{
+			NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it"),
+			NewRule(In(EtherSource, s.peers(l)), Accept).Because("another node has steered it"),
+			s.untilDeadline(),
+		}
+		for _, v := range versions {
+			steered := s.chain(identifier("steer"+v.name, l.Interface), func() []Rule { return s.steered(l, v) })
+			rules = append(rules, NewRule(Is(Protocol, v.protocol), Goto(steered)))
+		}
+		return rules
+	})
+}
+
+// peers adds the set with the MAC addresses of the other nodes on a link.
+func (s steer) peers(l steering.Link) string {
+	return s.set(Set{Name: identifier("peers", l.Interface), Key: Concat{EtherSource}}, func() (out []Element) {
+		all := map[string]Value{}
+		for _, p := range l.Peers {
+			for _, mac := range append(slices.Clip(p.PortMACs), p.MAC) {
+				all[string(mac[:])] = MAC(mac)
+			}
+		}
+		for _, key := range slices.Sorted(maps.Keys(all)) {
+			out = append(out, Element{Key: all[key]})
+		}
+		return out
+	})
+}
+
+// steered returns the rules for the packets of one IP version that come from a client.
+func (s steer) steered(l steering.Link, v version) []Rule {
+	rules := []Rule{NewRule(v.ttlBetween(backTTL, askTTL), Accept).Because("in the search of a node that is new to this one")}
+	rules = append(rules, s.answers(l, v)...)
+	if len(l.Peers) == 0 {
+		return rules
+	}
+	distributed := func(yield func(netip.Addr) bool) {
+		for addr, set := range s.Addresses {
+			if set != steering.EntryNode && !yield(addr) {
+				return
+			}
+		}
+	}
+	addresses := s.verdicts(identifier("addresses"+v.name, l.Interface), v, distributed, func(addr netip.Addr) Verdict {
+		set := s.Addresses[addr]
+		return Goto(s.chain(identifier("set"+v.name, set, l.Interface), func() []Rule { return s.distribute(l, v, set) }))
+	})
+	return append(rules, NewRule(VerdictMap{Key: v.destination, Map: addresses}))
+}
+
+// distribute returns the rules that distribute packets to the nodes of a set, by bucket.
+func (s steer) distribute(l steering.Link, v version, name string) (rules []Rule) {
+	set := s.node.Sets[name]
+	buckets := s.set(Set{Name: identifier("buckets", name, l.Interface), Key: Concat{Numbers}, Data: Verdicts}, func() []Element {
+		return s.buckets(l, set)
+	})
+	byHashOf := func(fields ...*Field) VerdictMap {
+		return VerdictMap{Key: Hash{Of: fields, Modulus: steering.BucketsOf(set.Nodes), Seed: hashSeed}, Map: buckets}
+	}
+	if !set.ByClient {
+		rules = append(rules, NewRule(v.unfragmented(), byHashOf(v.source, TCPSourcePort)))
+	}
+	// Whether a UDP flow is new cannot be determined, so its bucket must not depend on the port. Fragments have no port. The entry
+	// node answers pings itself, and searches for the connection of an ICMP error.
+	return append(rules, NewRule(IsNot(Transport, v.icmp), byHashOf(v.source)))
+}
+
+// buckets returns the verdict for each bucket. This node serves in place of those that are not on the link.
+func (s steer) buckets(l steering.Link, set steering.Set) []Element {
+	verdicts := make([]fmt.Stringer, len(set.Nodes))
+	for i, n := range set.Nodes {
+		verdicts[i] = Accept
+		if at := slices.IndexFunc(s.paths, func(p path) bool { return p.Node == n.Name && p.link.Interface == l.Interface }); at >= 0 {
+			verdicts[i] = s.send(s.paths[at])
+		}
+	}
+	serving := steering.Serving(set.Nodes)
+	out := make([]Element, len(serving))
+	for bucket, i := range serving {
+		out[bucket] = Element{Key: numbers[bucket], Data: verdicts[i]}
+	}
+	return out
+}
+
+// numbers are the keys of the buckets, which there can be for each Service.
+var numbers = func() (out [steering.Buckets]Value) {
+	for i := range out {
+		out[i] = Number(i)
+	}
+	return out
+}()
