@@ -36,6 +36,18 @@ func TestNothingPlannedBreaksAConnection(t *testing.T) {
 		s.survived("the upgrade", c)
 		s.planChanges(c)
 	})
+	t.Run("after an upgrade of the steering container", func(t *testing.T) {
+		earlier := build(t, parts.EarlierBuilds[len(parts.EarlierBuilds)-1])
+		s := begin(t)
+		c := s.holdWith(earlier.Steering, parts.ImageTag)
+		for _, n := range cluster.Nodes()[:2] { // so that the owner may not be the node that has the connections
+			s.heraldctl("move", c.lan[0].String(), c.lan[1].String(), "--to", n)
+		}
+		s.kubectl("apply", "--server-side", "-f", steeringManifest())
+		s.settled("dev")
+		s.survived("the upgrade", c)
+		s.planChanges(c)
+	})
 }
 
 // Where Cilium replaces kube-proxy, the steering container rests.

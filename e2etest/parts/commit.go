@@ -23,6 +23,7 @@ var EarlierBuilds = []string{
 	"b4d1078e988a43ce13d06021f874ef2277c61c90",
 	"dba37c97430f0a02268153e22ffd14a5a279654e",
 	"8c27f6277603012803cb5f5be16416f705f1d4a9",
+	"9a0b47ce2822ecf514482f8597fb5e6dd1ee7b4b",
 }
 
 // ErrNoCommit means that the history of a checkout does not contain a commit, for example in a shallow clone.
@@ -31,13 +32,14 @@ var ErrNoCommit = errors.New("the commit is not in this checkout's history")
 // ImageTag is the tag of images of an earlier commit. Images of this checkout have another one.
 const ImageTag = "previous"
 
-const manifestName, configMapName = "herald.yaml", "herald-configmap.yaml"
+const manifestName, configMapName, steeringName = "herald.yaml", "herald-configmap.yaml", "herald-steering.yaml"
 
 // Earlier contains the images and manifests of an earlier commit.
 type Earlier struct {
 	Images    []string // archives of the controller and the speaker, with ImageTag
 	Manifest  string   // manifests/herald.yaml, with these images
 	ConfigMap string   // manifests/herald-configmap.yaml, with these images
+	Steering  string   // manifests/herald-steering.yaml, with these images, if the commit has it
 }
 
 // Earlier builds Herald at a commit from the history of the checkout in root, unless it is in the user's cache. The
@@ -57,13 +59,16 @@ func (c Cache) Earlier(ctx context.Context, root, commit string) (Earlier, error
 		if err := CheckOut(ctx, root, commit, src); err != nil {
 			return err
 		}
-		for _, name := range []string{manifestName, configMapName} {
+		for _, name := range []string{manifestName, configMapName, steeringName} {
 			manifest, err := os.ReadFile(filepath.Join(src, "manifests", name))
+			if name == steeringName && errors.Is(err, fs.ErrNotExist) {
+				continue
+			}
 			if err != nil {
 				return err
 			}
 			retagged := strings.ReplaceAll(string(manifest), ":dev\n", ":"+ImageTag+"\n")
-			if strings.Count(retagged, ":"+ImageTag+"\n") != 2 {
+			if strings.Count(retagged, ":"+ImageTag+"\n") < 2 {
 				return fmt.Errorf("manifests/%s does not name two images with the tag dev", name)
 			}
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(retagged), 0o644); err != nil {
@@ -83,6 +88,7 @@ func (c Cache) Earlier(ctx context.Context, root, commit string) (Earlier, error
 		return e, err
 	}
 	e.Manifest, e.ConfigMap = filepath.Join(dir, manifestName), filepath.Join(dir, configMapName)
+	e.Steering = filepath.Join(dir, steeringName)
 	e.Images, err = filepath.Glob(filepath.Join(dir, "*.tar"))
 	return e, err
 }
