@@ -130,7 +130,7 @@ func TestBGP(t *testing.T) {
 		}
 		report := p.Stop()
 		t.Logf("the router uses the node again after %v; %v", used.At.Sub(began), report)
-		(&addressReport{addr: address, connections: report}).checkFailures(t)
+		(&addressReport{addr: address, connections: report, rerouted: used.At}).checkFailures(t)
 		waitForNode(t, all[2])
 	})
 }

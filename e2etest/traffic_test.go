@@ -99,6 +99,7 @@ type addressReport struct {
 	watch       probe.WatchReport
 	nodes       []string // owners, the first one first
 	resumed     time.Time
+	rerouted    time.Time // when a router changed the next hops of the address; zero if none did
 }
 
 // stop stops the traffic and returns its results. It fails the test if an established connection broke.
@@ -175,12 +176,15 @@ func (s *addressReport) checkFailures(t *testing.T) {
 	}
 }
 
-// duringMove reports whether a connection was being opened when a node started or stopped answering for the address. If it
-// had been opened for 100 ms or longer, it must have been reset: a timeout has another cause.
+// duringMove reports whether a connection was being opened when a node started or stopped answering for the address, or
+// when a router chose other nodes. If it had been opened for 100 ms or longer, it must have been reset: a timeout has another cause.
 func (s *addressReport) duringMove(f probe.Sample) bool {
 	during := func(at time.Time) bool {
 		return f.Start.Before(at.Add(probe.DefaultWatchInterval)) && f.End.After(at.Add(-2*probe.DefaultWatchInterval)) &&
 			(at.Sub(f.Start) < 100*time.Millisecond || errors.Is(f.Err, syscall.ECONNRESET))
+	}
+	if !s.rerouted.IsZero() && during(s.rerouted) && errors.Is(f.Err, syscall.ECONNRESET) {
+		return true
 	}
 	return len(s.watch.Tenures) > 1 && slices.ContainsFunc(s.watch.Tenures, func(x probe.Tenure) bool { return during(x.From) || during(x.To) })
 }
