@@ -120,7 +120,8 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 	defer p.mu.Unlock()
 	p.askPause = askPause
 	maps.DeleteFunc(p.subjects, func(k Key, _ *subject) bool { _, wanted := wish[k]; return !wanted })
-	soon := time.Now().Add(settling)
+	now := time.Now()
+	soon := now.Add(settling)
 	for k, a := range wish {
 		s := p.subjects[k]
 		if s == nil {
@@ -129,6 +130,7 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 		}
 		if a.Request != "" && a.Request != s.Request {
 			*s = subject{Attempt: a}
+			s.connected.next, s.found.next = now, now // not the zero time, which next takes for never
 		}
 		if s.Attempt != a { // the verdict remains until the next one, because most moves change nothing for clients
 			s.Attempt, s.connected.next, s.found.next = a, soon, soon
