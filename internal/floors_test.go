@@ -28,7 +28,7 @@ var floors = [][]string{
 	{"internal/ipam", "internal/planner", "internal/gossip", "internal/layer2", "internal/bgp", "internal/kube", "internal/kube/kubetest", "internal/kube/leader", "internal/kubeproxy", "internal/ping", "internal/reach", "internal/steering/agent", "internal/steering/nft", "internal/cli/migrate"},
 	{"internal/planner/owner", "internal/planner/routes", "internal/planner/serving",
 		"internal/steering/rules", "internal/steering/conntrack", "internal/steering/proxy"},
-	{"internal/steering", "internal/netfilter", "internal/cluster", "internal/reports",
+	{"internal/steering", "internal/netfilter", "internal/netmon", "internal/cluster", "internal/reports",
 		"internal/cluster/clustertest", "internal/planner/plannertest"},
 	{"internal/network", "internal/ruleset"},
 	{"internal/bgp/bfd", "internal/bgp/unnumbered", "internal/config", "internal/service", "internal/election"},

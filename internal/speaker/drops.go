@@ -44,9 +44,9 @@ type routing struct {
 // updateRoutes looks for addresses whose distant clients get no replies. Networks without a way out have none, so it only counts if this node had a
 // route before or has one for the other family, and if the address is not a private one.
 func (r *reportPart) updateRoutes() {
-	uplinks := []string{r.uplink(true), r.uplink(false)}
-	four, six := uplinks[0] != "", uplinks[1] != ""
-	r.ways = slices.DeleteFunc(append(uplinks, r.loop.entries()...), func(name string) bool { return name == "" })
+	uplinks4, uplinks6 := r.uplinks(true), r.uplinks(false)
+	four, six := len(uplinks4) > 0, len(uplinks6) > 0
+	r.ways = slices.Concat(uplinks4, uplinks6, r.loop.entries())
 	slices.Sort(r.ways)
 	r.ways = slices.Compact(r.ways)
 	for _, f := range []struct {

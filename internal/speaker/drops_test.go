@@ -67,11 +67,11 @@ func TestLostDefaultRouteIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var has [2]atomic.Bool // IPv6, IPv4
 		d := newDrops(t, func(l *Loop) {
-			l.report.uplink = func(v4 bool) string {
+			l.report.uplinks = func(v4 bool) []string {
 				if v4 && has[1].Load() || !v4 && has[0].Load() {
-					return "wan0"
+					return []string{"wan0"}
 				}
-				return ""
+				return nil
 			}
 		})
 		for i := range 8 { // n1 owns some of them

@@ -13,7 +13,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/layer2"
-	"heraldlb.io/herald/internal/reach"
+	"heraldlb.io/herald/internal/netmon"
 )
 
 // Reporter writes this speaker's status to the API; *kube.Reporter is one.
@@ -38,13 +38,13 @@ type reportPart struct {
 	full      int                    // the size of the kernel's connection tracking table if it is full, else 0
 	checked   time.Time              // when filtered and full were last updated
 	tableFull func() (limit int, full bool)
-	uplink    func(v4 bool) string // see reach.Uplink
+	uplinks   func(v4 bool) []string // see netmon.Uplinks
 	v4, v6    routing
 	ways      []string // the interfaces by which requests come or answers leave, if they follow the routes
 }
 
 func newReport(l *Loop, answers func(time.Duration, ...netip.AddrPort) bool) *reportPart {
-	return &reportPart{loop: l, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{}, tableFull: kubeproxy.TableFull, uplink: reach.Uplink,
+	return &reportPart{loop: l, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{}, tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks,
 		others: others{probes: nodeProbes{answers: answers, changed: make(chan struct{}, 1), nodes: map[string]*nodeProbe{}}}}
 }
 

@@ -143,7 +143,7 @@ func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 func TestWaysAreThoseOfRequestsAndOfTheDefaultRoute(t *testing.T) {
 	l := speakingLoop(t, &fakeBGP{}, false)
 	l.step()
-	l.report.uplink = func(v4 bool) string { return map[bool]string{true: "eth0"}[v4] }
+	l.report.uplinks = func(v4 bool) []string { return map[bool][]string{true: {"eth0"}}[v4] }
 	l.state.Links = []network.Interface{{Name: "cni0", Subnets: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}},
 		{Name: "eth1", Subnets: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}}}
 	if l.report.updateRoutes(); !slices.Equal(l.report.ways, []string{"eth0", "eth1"}) {

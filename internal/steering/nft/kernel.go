@@ -3,14 +3,12 @@ package nft
 import (
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/netfilter"
+	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/rules"
 )
@@ -35,40 +33,17 @@ func tryExpressions(k rules.Kernel) (rules.Kernel, error) {
 
 // withInterfaces adds to k the interfaces of the links and of the default routes.
 func withInterfaces(k rules.Kernel, links []steering.Link) (rules.Kernel, error) {
-	all, err := net.Interfaces()
+	all, err := netmon.Interfaces()
 	if err != nil {
-		return k, fmt.Errorf("list interfaces: %w", err)
+		return k, err
 	}
-	uplinks := defaultRoutes()
-	k.Interfaces, k.Uplinks = map[string]int{}, nil
+	k.Interfaces, k.Uplinks = map[string]int{}, netmon.AllUplinks()
 	for _, i := range all {
-		isUplink := slices.Contains(uplinks, i.Index)
-		if isUplink {
-			k.Uplinks = append(k.Uplinks, i.Name)
-		}
-		if isUplink || slices.ContainsFunc(links, func(l steering.Link) bool { return l.Interface == i.Name }) {
+		isLink := slices.ContainsFunc(links, func(l steering.Link) bool { return l.Interface == i.Name })
+		if !i.Port && (isLink || slices.Contains(k.Uplinks, i.Name)) {
 			k.Interfaces[i.Name] = i.Index
 		}
 	}
-	slices.Sort(k.Uplinks)
+	k.Uplinks = slices.DeleteFunc(k.Uplinks, func(name string) bool { return k.Interfaces[name] == 0 })
 	return k, nil
-}
-
-// defaultRoutes returns the interfaces of the default routes, sorted.
-func defaultRoutes() (out []int) {
-	// Only a default route leads to these reserved addresses. Looking up one route is cheap, however many there are.
-	for _, beyond := range []string{"240.0.0.1", "3fff::1"} {
-		found, err := netlink.RouteGetWithOptions(netip.MustParseAddr(beyond).AsSlice(), &netlink.RouteGetOptions{FIBMatch: true})
-		if err != nil {
-			continue // this family has no default route
-		}
-		for _, r := range found {
-			out = append(out, r.LinkIndex)
-			for _, hop := range r.MultiPath {
-				out = append(out, hop.LinkIndex)
-			}
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
 }
