@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/netmon"
 )
 
 // Announcer announces addresses on the node's interfaces. Its methods are safe for concurrent use, before Run and after
@@ -30,12 +31,9 @@ type Announcer struct {
 	kick    chan struct{} // requests a reconciliation
 	changed chan struct{}
 
-	node   node
-	missed atomic.Bool // address events were missed: list the addresses again
-	routes *routes
-	// advertised are the IPv6 subnets that routers advertise.
-	advertised advertised
-	watched    atomic.Pointer[[]*port] // the ports; replaced, never changed
+	monitor *netmon.Monitor
+	node    node
+	watched atomic.Pointer[[]*port] // the ports; replaced, never changed
 
 	mu            sync.Mutex
 	announced     map[netip.Addr]Scope    // as last set
@@ -46,12 +44,12 @@ type Announcer struct {
 	listErr       error         // why the interfaces could not be listed
 	published     []Interface
 	questions     []Question
-	peers         []MAC             // nil until SetPeers is called
-	formerPeers   map[MAC]time.Time // former peers, and until when they still count as peers
-	macs          []MAC             // of this node
-	names         map[int]string    // of the node's interfaces, by index; replaced, never changed
-	lastNeighbors map[int]neighbors // of interfaces that are not usable now, by index
-	closing       sync.WaitGroup    // of ports
+	peers         []MAC                    // nil until SetPeers is called
+	formerPeers   map[MAC]time.Time        // former peers, and until when they still count as peers
+	macs          []MAC                    // of this node
+	interfaces    map[int]netmon.Interface // all of the node, by index; replaced, never changed
+	lastNeighbors map[int]neighbors        // of interfaces that are not usable now, by index
+	closing       sync.WaitGroup           // of ports
 }
 
 // New returns an Announcer that announces nothing and knows no interfaces until Run is called.
@@ -64,14 +62,14 @@ func New(c Config, logger log.Logger, reg prometheus.Registerer) *Announcer {
 		announced:     map[netip.Addr]Scope{},
 		unproven:      map[netip.Addr]struct{}{},
 		formerPeers:   map[MAC]time.Time{},
-		routes:        newRoutes(),
 		ports:         map[int]*port{},
 		lastNeighbors: map[int]neighbors{},
 		listErr:       errors.New("the interfaces have not been listed yet"),
 	}
+	a.monitor = netmon.NewMonitor(logger, netmon.Hooks{Uses: a.uses, LinksChanged: a.reconcileSoon, AddressesChanged: a.notify})
+	a.node.addresses = a.monitor.Addresses()
 	a.metrics = newSeries(reg)
 	a.registerLive(reg)
-	a.missed.Store(true)
 	return a
 }
 
@@ -124,9 +122,9 @@ func (a *Announcer) applyScopes(p *port, addrs, withdraw []netip.Addr) {
 	for _, addr := range addrs {
 		scope := a.announced[addr]
 		_, probing := a.unproven[addr]
-		mac := p.link.mac
+		mac := p.link.MAC
 		if scope.IsStandIn() {
-			mac = standInMAC(scope, p.link.name, p.link.subnets)
+			mac = standInMAC(scope, p.link.Name, p.link.Subnets)
 		}
 		// A stand-in that does not know the absent node's MAC cannot answer. Its own MAC would move the address.
 		if scope.Includes(on, addr) && (mac.IsUnicast() || !scope.IsStandIn()) {
@@ -148,6 +146,9 @@ func (a *Announcer) Use(interfaces []string) {
 	a.named = slices.Clone(interfaces)
 	a.reconcileSoon()
 }
+
+// FollowRouters sets whether to find out which IPv6 subnets routers no longer advertise.
+func (a *Announcer) FollowRouters(follow bool) { a.monitor.FollowRouters(follow) }
 
 // peerMemory is how long the MACs of a former peer still count as a peer's. A node that was declared dead but is alive
 // answers until it learns who has its addresses. A node that restarts is heard on the link before it joins the cluster.
@@ -288,7 +289,7 @@ func (a *Announcer) Ready() error {
 	for _, p := range a.ports {
 		for proto, f := range p.faults {
 			if f != nil {
-				errs = append(errs, fmt.Errorf("layer 2: %s on %s: %w", protocol(proto), p.link.name, f.err))
+				errs = append(errs, fmt.Errorf("layer 2: %s on %s: %w", protocol(proto), p.link.Name, f.err))
 			}
 		}
 	}
@@ -302,16 +303,11 @@ func (a *Announcer) Ready() error {
 // Run follows the interfaces until ctx is done. It then closes all sockets.
 func (a *Announcer) Run(ctx context.Context) {
 	var watching sync.WaitGroup
-	watching.Go(func() { a.watch(ctx) })
+	watching.Go(func() { a.monitor.Run(ctx) })
 	watching.Go(func() { a.watchNeighbors(ctx) })
-	watching.Go(func() { a.routes.watch(ctx, a.reconcileSoon, a.logRoutesError) })
 	a.reconcileLoop(ctx)
 	watching.Wait()
 	a.closeAll()
-}
-
-func (a *Announcer) logRoutesError(err error) {
-	level.Warn(a.logger).Log("msg", "cannot watch the kernel's routes, which define the subnets of interfaces with host addresses only; retrying", "err", err)
 }
 
 func (a *Announcer) closeAll() {

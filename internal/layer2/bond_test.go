@@ -86,22 +86,3 @@ func TestInterfacesIncludesThePortMACsOfABond(t *testing.T) {
 		}
 	}
 }
-
-// This also runs without the kernel's bonding driver; see TestBondAnswersOnceForItsPorts.
-func TestPortMACs(t *testing.T) {
-	one, two, three := MAC{2, 0, 0, 0, 0, 1}, MAC{2, 0, 0, 0, 0, 2}, MAC{2, 0, 0, 0, 0, 3}
-	for _, tc := range []struct {
-		name  string
-		mac   MAC
-		ports []MAC
-		want  []MAC
-	}{
-		{"all its ports have its own", one, []MAC{one, one}, nil},
-		{"in mode balance-alb each port has another", two, []MAC{three, two, one}, []MAC{one, three}},
-		{"an interface that does not use the bond", three, []MAC{one, two}, nil},
-	} {
-		if got := portMACs(tc.mac, map[int][]MAC{7: tc.ports}); !slices.Equal(got, tc.want) {
-			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
-		}
-	}
-}

@@ -64,7 +64,7 @@ func (p *port) claimMatters(addr netip.Addr, sender origin) bool {
 	}
 	// In IPVS mode, all nodes have all addresses, and their kernels may answer for them, whichever node is the owner.
 	// Then an answer proves nothing. A node that sees only a minority takes it into account anyway.
-	return !p.node.addresses.has(addr) || p.node.minority.Load()
+	return !p.node.addresses.Has(addr) || p.node.minority.Load()
 }
 
 // yield stops using an address until the other host no longer answers for it. Called with the lock held.
@@ -126,7 +126,7 @@ func (p *port) listConflicts(out []Conflict) []Conflict {
 	defer p.mu.RUnlock()
 	for addr, c := range p.conflicts {
 		if c.reported {
-			out = append(out, c.report(addr, p.link.name))
+			out = append(out, c.report(addr, p.link.Name))
 		}
 	}
 	return out

@@ -2,7 +2,7 @@
 // configured on this node, and announces them when they arrive here.
 //
 // It owns the packet sockets, the multicast group memberships and the rate-limited queue of announcements of each
-// interface. It follows the node's interfaces by netlink events. Its caller decides which addresses are announced, and
+// interface. It learns the node's interfaces from netmon. Its caller decides which addresses are announced, and
 // on which interfaces.
 //
 // It must never change an interface, an address or a route. It needs no capability except NET_RAW.
@@ -14,6 +14,4 @@
 //	queue       what a port sends next, and when: probes, announcements, refreshes
 //	neighbors   hosts on the link of a port, whose answers show that the link works
 //	groups      the multicast groups of a port
-//	addresses   the node's own addresses
-//	routes      subnets of interfaces that have only host addresses
 package layer2

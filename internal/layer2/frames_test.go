@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -274,7 +275,7 @@ func FuzzNDP(f *testing.F) {
 // deafPort returns a port without sockets that has one address and probes for another.
 func deafPort(has, asks string) *port {
 	return &port{
-		link: link{name: "lan0", mac: hw(ourMAC)},
+		link: netmon.Link{Interface: netmon.Interface{Name: "lan0", MAC: hw(ourMAC)}},
 		addrs: map[netip.Addr]state{
 			netip.MustParseAddr(has):  {mac: hw(ourMAC)},
 			netip.MustParseAddr(asks): {mac: hw(ourMAC), probing: true},
@@ -292,7 +293,7 @@ func deafPort(has, asks string) *port {
 
 // nodeWithoutPeers returns a node in a cluster of one.
 func nodeWithoutPeers() *node {
-	n := &node{}
+	n := &node{addresses: &netmon.Addresses{}}
 	n.roster.Store(&roster{peers: map[MAC]time.Time{}})
 	return n
 }

@@ -23,7 +23,7 @@ type KernelAddress struct {
 // Interfaces, sorted. Changed is signaled when the result may be different, unless only arp_ignore has changed.
 func (a *Announcer) KernelAddresses(ours func(netip.Addr) bool) []KernelAddress {
 	a.mu.Lock()
-	names, published := a.names, a.published // replaced, never changed
+	interfaces, published := a.interfaces, a.published // replaced, never changed
 	a.mu.Unlock()
 
 	var ignore []int // by published interface
@@ -41,8 +41,8 @@ func (a *Announcer) KernelAddresses(ours func(netip.Addr) bool) []KernelAddress 
 		return "", false
 	}
 	found := map[netip.Addr]KernelAddress{}
-	for index, count := range a.node.addresses.count() {
-		holder := names[index]
+	for index, count := range a.node.addresses.Count() {
+		holder := interfaces[index].Name
 		if count > manyAddresses { // the interface of IPVS; with strict ARP, the kernel answers for none of its addresses
 			_, four := answers(netip.IPv4Unspecified(), holder)
 			_, six := answers(netip.IPv6Unspecified(), holder)
@@ -50,7 +50,7 @@ func (a *Announcer) KernelAddresses(ours func(netip.Addr) bool) []KernelAddress 
 				continue
 			}
 		}
-		for _, p := range a.node.addresses.of(index) {
+		for _, p := range a.node.addresses.Of(index) {
 			addr := p.Addr()
 			if known, ok := found[addr]; !ours(addr) || ok && known.Bound < holder {
 				continue

@@ -3,8 +3,6 @@ package layer2
 import (
 	"bytes"
 	"fmt"
-	"maps"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/mdlayher/ethernet"
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/e2etest/nettest"
 )
@@ -70,7 +67,7 @@ func TestBlockedLinkDelaysNoOther(t *testing.T) {
 	p := (*a.watched.Load())[0]
 	full := make(chan struct{})
 	go func() {
-		for p.write(protocolARP, probe(nil, p.link.mac, netip.MustParseAddr("192.0.2.100"))) == nil {
+		for p.write(protocolARP, probe(nil, p.link.MAC, netip.MustParseAddr("192.0.2.100"))) == nil {
 		}
 		close(full)
 	}()
@@ -194,34 +191,6 @@ func addLink(t *testing.T, l netlink.Link, addr string) {
 	check(t, netlink.LinkSetUp(l))
 }
 
-func TestUsable(t *testing.T) {
-	const good = unix.IFF_UP | unix.IFF_RUNNING | unix.IFF_LOWER_UP | unix.IFF_BROADCAST
-	for _, tc := range []struct {
-		name   string
-		attrs  netlink.LinkAttrs
-		master string
-		want   bool
-	}{
-		{"up with carrier", netlink.LinkAttrs{RawFlags: good, HardwareAddr: ourMAC}, "", true},
-		{"without carrier", netlink.LinkAttrs{RawFlags: unix.IFF_UP, HardwareAddr: ourMAC}, "", false},
-		{"carrier just lost", netlink.LinkAttrs{RawFlags: good &^ unix.IFF_LOWER_UP, HardwareAddr: ourMAC}, "", false},
-		{"down", netlink.LinkAttrs{RawFlags: good &^ unix.IFF_UP, HardwareAddr: ourMAC}, "", false},
-		{"the loopback", netlink.LinkAttrs{RawFlags: good | unix.IFF_LOOPBACK, HardwareAddr: make([]byte, 6)}, "", false},
-		{"a tunnel", netlink.LinkAttrs{RawFlags: good | unix.IFF_POINTOPOINT}, "", false},
-		{"no address resolution", netlink.LinkAttrs{RawFlags: good | unix.IFF_NOARP, HardwareAddr: ourMAC}, "", false},
-		{"InfiniBand, whose addresses are longer", netlink.LinkAttrs{RawFlags: good, HardwareAddr: make([]byte, 20)}, "", false},
-		{"a bridge's port", netlink.LinkAttrs{RawFlags: good, HardwareAddr: ourMAC, MasterIndex: 3}, "bridge", false},
-		{"a bond's member", netlink.LinkAttrs{RawFlags: good, HardwareAddr: ourMAC, MasterIndex: 3}, "bond", false},
-		{"a team's member", netlink.LinkAttrs{RawFlags: good, HardwareAddr: ourMAC, MasterIndex: 3}, "team", false},
-		{"a port of Open vSwitch", netlink.LinkAttrs{RawFlags: good, HardwareAddr: ourMAC, MasterIndex: 3}, "openvswitch", false},
-		{"an interface in a VRF", netlink.LinkAttrs{RawFlags: good, HardwareAddr: ourMAC, MasterIndex: 3}, "vrf", true},
-	} {
-		if got := usable(&tc.attrs, tc.master); got != tc.want {
-			t.Errorf("%s: %t, want %t", tc.name, got, tc.want)
-		}
-	}
-}
-
 func TestLastStateAfterABurstOfInterfaceEventsCounts(t *testing.T) {
 	n, a := startOnLink(t)
 	// A bridge without ports has no connection to the link, like the dummy interface of kube-proxy in IPVS mode.
@@ -319,66 +288,4 @@ func TestKernelAnswers(t *testing.T) {
 			t.Errorf("%s: %t, want %t", tc.name, got, tc.want)
 		}
 	}
-}
-
-// DHCPv6 assigns host addresses. The subnet is a route from the router's advertisement.
-func TestRoutesDefineTheSubnetsOfHostAddresses(t *testing.T) {
-	n := newNeighbor(t)
-	n.connect("lan0", ourMAC, []string{"192.0.2.11/24", "2001:db8::11/128"}, nil)
-	a := start(t)
-	subnets := func() string {
-		for _, i := range a.Interfaces() {
-			if i.Name == "lan0" {
-				return fmt.Sprint(i.Subnets)
-			}
-		}
-		return "none"
-	}
-	eventually(t, "it has the subnet of its IPv4 address", func() bool { return subnets() == "[192.0.2.0/24]" })
-	route := func(dst, gateway string) *netlink.Route {
-		_, to, err := net.ParseCIDR(dst)
-		check(t, err)
-		return &netlink.Route{LinkIndex: linkOf(t, "lan0").Attrs().Index, Dst: to, Gw: net.ParseIP(gateway)}
-	}
-	check(t, netlink.RouteAdd(route("2001:db8::/64", "")))
-	eventually(t, "it has that of the route", func() bool { return subnets() == "[192.0.2.0/24 2001:db8::/64]" })
-	check(t, netlink.RouteAdd(route("2001:db8:1::/64", "2001:db8::1"))) // behind a router
-	check(t, netlink.RouteAdd(route("198.51.100.0/24", "")))            // IPv4 has an address that spans a subnet
-	check(t, netlink.RouteAdd(route("2001:db8:2::/64", "")))
-	eventually(t, "it has those on the link", func() bool { return subnets() == "[192.0.2.0/24 2001:db8::/64 2001:db8:2::/64]" })
-	check(t, netlink.RouteDel(route("2001:db8::/64", "")))
-	eventually(t, "it has lost one", func() bool { return subnets() == "[192.0.2.0/24 2001:db8:2::/64]" })
-}
-
-// The addresses are listed once, and then updated by events.
-func TestAddressCacheMatchesTheKernelsList(t *testing.T) {
-	dual(t)
-	a := start(t)
-	usesInterface(t, a, "lan0", true)
-	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "many0"}}
-	check(t, netlink.LinkAdd(bridge))
-	r := rand.New(rand.NewPCG(1, 2))
-	links := []netlink.Link{bridge, linkOf(t, "lan0")}
-	for range 500 {
-		addr := nettest.Address(t, fmt.Sprintf("10.0.0.%d/%d", r.IntN(20), 24+8*r.IntN(2)))
-		if r.IntN(2) == 0 {
-			addr = nettest.Address(t, fmt.Sprintf("2001:db8:1::%d/128", r.IntN(20)))
-		}
-		if l := links[r.IntN(2)]; r.IntN(3) > 0 {
-			_ = netlink.AddrAdd(l, addr) // it may be there
-		} else {
-			_ = netlink.AddrDel(l, addr) // it may not
-		}
-	}
-	same := func() bool {
-		var fresh addresses
-		check(t, fresh.load())
-		known := &a.node.addresses
-		known.mu.RLock()
-		defer known.mu.RUnlock()
-		return maps.Equal(known.bound, fresh.bound) && maps.EqualFunc(known.byLink, fresh.byLink, maps.Equal[map[netip.Prefix]lifetime])
-	}
-	eventually(t, "all events are applied", same)
-	check(t, netlink.LinkDel(bridge))
-	eventually(t, "the addresses are gone with their interface", same)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/netmon"
 )
 
 // watchNeighbors checks the links of all ports for signs of life until ctx is done. They share one timer, because
@@ -35,7 +36,7 @@ func (a *Announcer) watchNeighbors(ctx context.Context) {
 func (a *Announcer) Heard(ifname string) (at time.Time) {
 	if ports := a.watched.Load(); ports != nil {
 		for _, p := range *ports {
-			if p.link.name == ifname {
+			if p.link.Name == ifname {
 				at = p.lastHeard()
 			}
 		}
@@ -125,7 +126,7 @@ func (p *port) openPolled() bool {
 		p.polled = nil
 	}
 	if p.polled == nil && works && !p.closed {
-		p.polled, _ = openPolledSocket(p.link.index, proto) // retried by the next check
+		p.polled, _ = openPolledSocket(p.link.Index, proto) // retried by the next check
 	}
 	return p.polled != nil
 }
@@ -171,7 +172,7 @@ func (p *port) askNeighbors(ask []host, b []byte) (sent bool) {
 	own := p.own
 	p.mu.RUnlock()
 	for _, n := range ask {
-		if from := source(own, n.addr); from.IsValid() && p.write(protocolOf(n.addr), request(b, n.mac, p.link.mac, from, n.addr)) == nil {
+		if from := source(own, n.addr); from.IsValid() && p.write(protocolOf(n.addr), request(b, n.mac, p.link.MAC, from, n.addr)) == nil {
 			sent = true
 		}
 	}
@@ -188,14 +189,14 @@ func (p *port) findNeighbors(b []byte) {
 		return
 	}
 	proto := protocolOf(from)
-	if gw := gateway(p.link.index, from.Is4()); gw.IsValid() {
+	if gw := netmon.Gateway(p.link.Index, from.Is4()); gw.IsValid() {
 		p.mu.Lock()
 		p.router = gw
 		p.mu.Unlock()
-		_ = p.write(proto, request(b, MAC{}, p.link.mac, from, gw)) // repeated by the next search
+		_ = p.write(proto, request(b, MAC{}, p.link.MAC, from, gw)) // repeated by the next search
 	}
 	for _, mac := range p.node.randomPeers(enoughPeers) {
-		_ = p.write(proto, introduction(b, mac, p.link.mac, from))
+		_ = p.write(proto, introduction(b, mac, p.link.MAC, from))
 	}
 }
 

@@ -4,14 +4,15 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"heraldlb.io/herald/internal/netmon"
 )
 
-// node is what ports know about their node and its cluster. Its methods may be called with any lock held. The zero
-// value has no addresses and no peers.
+// node is what ports know about their node and its cluster. Its methods may be called with any lock held.
 type node struct {
 	minority  atomic.Bool // this node sees only a minority of the cluster
 	roster    atomic.Pointer[roster]
-	addresses addresses
+	addresses *netmon.Addresses
 }
 
 // roster holds the MACs of the cluster's nodes. It is replaced, never changed.

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/sockets"
 )
 
 // port announces addresses on one interface. It has a socket for each protocol, the addresses for which it answers, and
 // the queue of its announcements and probes. If the interface's index, name or MAC changes, a new port replaces it.
 type port struct {
-	link    link
+	link    netmon.Link
 	config  Config
 	metrics *series
 	node    *node
@@ -73,7 +74,7 @@ type placement struct {
 }
 
 // newPort returns a port without sockets. known are the neighbors of the interface's previous port.
-func newPort(l link, c Config, m *series, n *node, known neighbors, quiesced bool, h hooks) *port {
+func newPort(l netmon.Link, c Config, m *series, n *node, known neighbors, quiesced bool, h hooks) *port {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &port{
 		link:      l,
@@ -85,10 +86,10 @@ func newPort(l link, c Config, m *series, n *node, known neighbors, quiesced boo
 		conflicts: map[netip.Addr]*conflict{},
 		inquiries: map[netip.Addr]*inquiry{},
 		quiesced:  quiesced,
-		own:       l.own,
+		own:       l.Own,
 		neighbors: known,
 		lastRun:   time.Now(),
-		groups:    newGroups(l.index),
+		groups:    newGroups(l.Index),
 		wake:      make(chan struct{}, 1),
 		done:      make(chan struct{}),
 	}
@@ -118,7 +119,7 @@ func (p *port) open(proto protocol) error {
 	}
 	p.mu.Lock()
 	if proto == protocolNDP && p.allMulticast {
-		if err := s.allMulticast(p.link.index); err != nil {
+		if err := s.allMulticast(p.link.Index); err != nil {
 			p.mu.Unlock()
 			s.close()
 			return err
@@ -286,7 +287,7 @@ func (p *port) receiveAllGroups() error {
 	}
 	p.allMulticast = true
 	if s := p.sockets[protocolNDP]; s != nil { // otherwise, open does it
-		return s.allMulticast(p.link.index)
+		return s.allMulticast(p.link.Index)
 	}
 	return nil
 }
@@ -369,7 +370,7 @@ func (p *port) unusedAddresses() (out []netip.Addr) {
 
 // potential returns the interface as if its sockets were open. Addresses are added to a port before its sockets work.
 func (p *port) potential() Interface {
-	return Interface{Name: p.link.name, ARP: true, NDP: true, Subnets: p.link.subnets}
+	return Interface{Name: p.link.Name, ARP: true, NDP: true, Subnets: p.link.Subnets}
 }
 
 // announceable returns the interface with the protocols and subnets for which it can announce addresses now.
@@ -377,13 +378,13 @@ func (p *port) announceable() Interface {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	i := Interface{
-		Name:   p.link.name,
-		MAC:    p.link.mac,
+		Name:   p.link.Name,
+		MAC:    p.link.MAC,
 		ARP:    p.sockets[protocolARP] != nil,
 		NDP:    p.sockets[protocolNDP] != nil,
 		Silent: p.neighbors.silent,
 
-		PortMACs: p.link.ports, Deprecated: p.link.deprecated,
+		PortMACs: p.link.PortMACs, Deprecated: p.link.Deprecated,
 	}
 	for _, own := range p.own {
 		switch a := own.Addr(); {
@@ -394,7 +395,7 @@ func (p *port) announceable() Interface {
 			i.IPv6 = a
 		}
 	}
-	for _, s := range p.link.subnets {
+	for _, s := range p.link.Subnets {
 		if s.Addr().Is4() && i.ARP || s.Addr().Is6() && i.NDP {
 			i.Subnets = append(i.Subnets, s)
 		}

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/go-kit/log/level"
-	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/netmon"
 )
 
 const (
@@ -59,12 +59,20 @@ func (a *Announcer) reconcileLoop(ctx context.Context) {
 
 func (a *Announcer) reconcileSoon() { idle.Notify(a.kick) }
 
-// reconcile opens and closes ports and sockets to match the interfaces. It returns when to retry, or the zero time.
-func (a *Announcer) reconcile(now time.Time) (retryAt time.Time) {
-	inv, err := a.listInterfaces()
+// uses reports whether an interface is used, or is to be used even without a subnet.
+func (a *Announcer) uses(index int, name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if errors.Is(err, netlink.ErrDumpInterrupted) { // the interfaces changed while they were listed
+	_, used := a.ports[index]
+	return used || named(a.named, name)
+}
+
+// reconcile opens and closes ports and sockets to match the interfaces. It returns when to retry, or the zero time.
+func (a *Announcer) reconcile(now time.Time) (retryAt time.Time) {
+	inv, err := a.monitor.List()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if errors.Is(err, netmon.ErrInterrupted) { // the interfaces changed while they were listed
 		return now.Add(reconcileInterval)
 	}
 	if err != nil {
@@ -75,13 +83,13 @@ func (a *Announcer) reconcile(now time.Time) (retryAt time.Time) {
 		return now.Add(maxRetryWait)
 	}
 	a.listErr = nil
-	if !slices.Equal(inv.macs, a.macs) {
-		a.macs = inv.macs
+	if !slices.Equal(inv.MACs, a.macs) {
+		a.macs = inv.MACs
 		a.updateRoster()
 	}
-	a.names = inv.names
-	maps.DeleteFunc(a.lastNeighbors, func(index int, _ neighbors) bool { return inv.names[index] == "" })
-	a.updatePorts(inv.links, now)
+	a.interfaces = inv.Interfaces
+	maps.DeleteFunc(a.lastNeighbors, func(index int, _ neighbors) bool { return inv.Interfaces[index].Name == "" })
+	a.updatePorts(inv.Links, now)
 	a.publish()
 
 	for _, p := range a.ports {
@@ -94,52 +102,40 @@ func (a *Announcer) reconcile(now time.Time) (retryAt time.Time) {
 	return retryAt
 }
 
-// listInterfaces lists the interfaces. It also lists their addresses if events about them were missed.
-func (a *Announcer) listInterfaces() (inventory, error) {
-	if a.missed.Swap(false) {
-		if err := a.node.addresses.load(); err != nil {
-			a.missed.Store(true)
-			return inventory{}, err
-		}
-		a.notify()
-	}
-	return list(&a.node.addresses, a.routes.of, a.advertised.isLost)
-}
-
 // updatePorts opens, changes and closes ports so that they match the links.
-func (a *Announcer) updatePorts(links []link, now time.Time) {
-	wanted := map[int]link{}
+func (a *Announcer) updatePorts(links []netmon.Link, now time.Time) {
+	wanted := map[int]netmon.Link{}
 	for _, l := range links {
-		if len(l.subnets) > 0 || named(a.named, l.name) {
-			wanted[l.index] = l
+		if len(l.Subnets) > 0 || named(a.named, l.Name) {
+			wanted[l.Index] = l
 		}
 	}
 	for _, index := range slices.Collect(maps.Keys(a.ports)) {
 		p := a.ports[index]
-		if l, ok := wanted[index]; !ok || !l.equal(p.link) {
-			level.Info(a.logger).Log("msg", "interface is no longer usable", "if", p.link.name)
+		if l, ok := wanted[index]; !ok || !sameLink(l, p.link) {
+			level.Info(a.logger).Log("msg", "interface is no longer usable", "if", p.link.Name)
 			a.closePort(index)
 		}
 	}
 	var placed bool
 	for index, l := range wanted {
 		p, ok := a.ports[index]
-		replace := !ok || !slices.Equal(p.link.subnets, l.subnets)
+		replace := !ok || !slices.Equal(p.link.Subnets, l.Subnets)
 		if !ok {
-			level.Info(a.logger).Log("msg", "interface is usable", "if", l.name, "mac", l.mac, "subnets", fmt.Sprint(l.subnets))
+			level.Info(a.logger).Log("msg", "interface is usable", "if", l.Name, "mac", l.MAC, "subnets", fmt.Sprint(l.Subnets))
 			p = newPort(l, a.config, a.metrics, &a.node, a.lastNeighbors[index], a.quiesced, hooks{
 				failed: a.handleSocketError,
 				refused: func(err error) {
-					level.Warn(a.logger).Log("msg", "cannot join solicited-node groups; where switches snoop MLD, neighbors may not reach the addresses", "if", l.name, "err", err)
+					level.Warn(a.logger).Log("msg", "cannot join solicited-node groups; where switches snoop MLD, neighbors may not reach the addresses", "if", l.Name, "err", err)
 				},
 				conflict: a.handleConflict,
-				silence:  func(begins bool) { a.handleSilence(l.name, begins) },
+				silence:  func(begins bool) { a.handleSilence(l.Name, begins) },
 				changed:  a.notify,
 			})
 			a.ports[index] = p
 		}
-		p.link.subnets, p.link.ports, p.link.deprecated = l.subnets, l.ports, l.deprecated
-		p.setOwn(l.own)
+		p.link.Subnets, p.link.PortMACs, p.link.Deprecated = l.Subnets, l.PortMACs, l.Deprecated
+		p.setOwn(l.Own)
 		for proto := range protocols {
 			a.openSocket(p, proto, now)
 		}
@@ -172,7 +168,7 @@ func (a *Announcer) openSocket(p *port, proto protocol, now time.Time) {
 	if f != nil {
 		p.faults[proto] = nil
 		if !a.hasFault(f.err) {
-			level.Info(a.logger).Log("msg", "packet sockets work again", "protocol", proto, "if", p.link.name)
+			level.Info(a.logger).Log("msg", "packet sockets work again", "protocol", proto, "if", p.link.Name)
 		}
 	}
 }
@@ -194,7 +190,7 @@ func (a *Announcer) hasFault(err error) bool {
 // recordFault records that a socket failed. It logs only the first failure with the same reason.
 func (a *Announcer) recordFault(p *port, proto protocol, err error, now time.Time) {
 	if !a.hasFault(err) {
-		level.Error(a.logger).Log("msg", "cannot announce on the interface: its packet socket failed; retrying", "protocol", proto, "if", p.link.name, "err", err)
+		level.Error(a.logger).Log("msg", "cannot announce on the interface: its packet socket failed; retrying", "protocol", proto, "if", p.link.Name, "err", err)
 	}
 	wait := minRetryWait
 	if f := p.faults[proto]; f != nil {
@@ -208,7 +204,7 @@ func (a *Announcer) handleSocketError(p *port, proto protocol, err error) {
 	go func() { // the reader must end before its port can be closed under the lock
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if a.ports[p.link.index] == p && p.socket(proto) == nil {
+		if a.ports[p.link.Index] == p && p.socket(proto) == nil {
 			a.recordFault(p, proto, err, time.Now())
 			a.reconcileSoon()
 		}

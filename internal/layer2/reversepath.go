@@ -1,10 +1,9 @@
 package layer2
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/vishvananda/netlink"
+	"heraldlb.io/herald/internal/netmon"
 )
 
 // Filtered is an interface on which the kernel drops packets from clients beyond the link, because replies would leave
@@ -33,9 +32,9 @@ func (a *Announcer) FilteredInterfaces(clients func(Interface) bool) ([]Filtered
 	if len(strict) == 0 {
 		return nil, nil
 	}
-	way, err := defaultInterfaces()
-	if err != nil || len(way) == 0 { // without a default route, clients beyond the links get no replies anyway
-		return nil, err
+	way := netmon.Uplinks(true)
+	if len(way) == 0 { // without a default route, clients beyond the links get no replies anyway
+		return nil, nil
 	}
 	var out []Filtered
 	for _, name := range strict {
@@ -44,23 +43,4 @@ func (a *Announcer) FilteredInterfaces(clients func(Interface) bool) ([]Filtered
 		}
 	}
 	return out, nil
-}
-
-func defaultInterfaces() (names []string, err error) {
-	routes, err := netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{}, netlink.RT_FILTER_DST)
-	if err != nil {
-		return nil, fmt.Errorf("list default routes: %w", err)
-	}
-	for _, r := range routes {
-		indices := []int{r.LinkIndex}
-		for _, hop := range r.MultiPath {
-			indices = append(indices, hop.LinkIndex)
-		}
-		for _, index := range indices {
-			if link, err := netlink.LinkByIndex(index); err == nil { // otherwise, it has been removed
-				names = append(names, link.Attrs().Name)
-			}
-		}
-	}
-	return names, nil
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/privilege"
 	"heraldlb.io/herald/internal/sockets"
 )
@@ -36,16 +37,16 @@ type socket struct {
 }
 
 // openSocket opens a socket that receives what the filter accepts.
-func openSocket(l link, etherType int, filter []bpf.Instruction) (*socket, error) {
-	program, err := assemble(l.index, filter)
+func openSocket(l netmon.Link, etherType int, filter []bpf.Instruction) (*socket, error) {
+	program, err := assemble(l.Index, filter)
 	if err != nil {
 		return nil, err
 	}
-	s := &socket{index: l.index}
-	if s.out, err = openQuietSocket(l.index, etherType, []bpf.Instruction{bpf.RetConstant{}}); err != nil {
+	s := &socket{index: l.Index}
+	if s.out, err = openQuietSocket(l.Index, etherType, []bpf.Instruction{bpf.RetConstant{}}); err != nil {
 		return nil, err
 	}
-	ifi := &net.Interface{Index: l.index, Name: l.name, HardwareAddr: l.mac[:]}
+	ifi := &net.Interface{Index: l.Index, Name: l.Name, HardwareAddr: l.MAC[:]}
 	err = privilege.With(privilege.NetRaw, func() (err error) {
 		s.conn, err = packet.Listen(ifi, packet.Raw, etherType, &packet.Config{Filter: program})
 		return err

@@ -31,7 +31,7 @@ func (p *port) send(ctx context.Context) {
 		over, answered := p.finishProbes(s, now)
 		p.mu.Unlock()
 		if over != nil {
-			p.hooks.conflict(over.report(s.addr, p.link.name), false)
+			p.hooks.conflict(over.report(s.addr, p.link.Name), false)
 		}
 		if answered {
 			p.hooks.changed()
@@ -116,7 +116,7 @@ func (p *port) sendStep(s step, b []byte) {
 		return
 	}
 	proto := protocolOf(s.addr)
-	p.countSent(proto, &p.metrics.announcements, p.write(proto, announcement(b, p.link.mac, s.addr, s.n)))
+	p.countSent(proto, &p.metrics.announcements, p.write(proto, announcement(b, p.link.MAC, s.addr, s.n)))
 	if s.probe {
 		p.countSent(proto, &p.metrics.probes, p.write(proto, p.probeFrame(s.addr, true, b)))
 	}
@@ -154,10 +154,10 @@ func (p *port) probeFrame(addr netip.Addr, takes bool, b []byte) []byte {
 		from := source(p.own, addr)
 		p.mu.RUnlock()
 		if from.IsValid() {
-			return request(b, MAC{}, p.link.mac, from, addr)
+			return request(b, MAC{}, p.link.MAC, from, addr)
 		}
 	}
-	return probe(b, p.link.mac, addr)
+	return probe(b, p.link.MAC, addr)
 }
 
 // errNoSocket is returned while a socket waits to be opened again. Its announcements are then queued again.
@@ -188,7 +188,7 @@ func (p *port) handler() func(frame []byte) {
 		}
 		if mac, ok := p.handle(m); ok {
 			proto := protocolOf(m.requested)
-			p.countSent(proto, &p.metrics.answers, p.write(proto, answer(b, p.link.mac, mac, m)))
+			p.countSent(proto, &p.metrics.answers, p.write(proto, answer(b, p.link.MAC, mac, m)))
 		}
 	}
 }
@@ -222,7 +222,7 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 	}
 	p.mu.Unlock()
 	if begins != nil {
-		p.hooks.conflict(begins.report(addr, p.link.name), true)
+		p.hooks.conflict(begins.report(addr, p.link.Name), true)
 	}
 	if answered {
 		p.hooks.changed()

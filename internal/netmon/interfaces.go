@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/network"
 )
@@ -19,11 +20,30 @@ type Interface struct {
 	MTU   int
 	// Port means that a bridge or a bond handles its frames. The interfaces of a VRF handle their own.
 	Port bool
+
+	flags uint32 // IFF_UP and so on
+	bond  int    // the index of the bond whose port it is, or 0
 }
 
+// ErrInterrupted means that interfaces or addresses changed while they were listed.
+var ErrInterrupted = netlink.ErrDumpInterrupted
+
+// listTries is how often a list is read if it changes meanwhile, as it does while pods are started.
+const listTries = 5
+
 // Interfaces returns all interfaces, sorted by index.
-func Interfaces() ([]Interface, error) {
-	links, err := listLinks()
+func Interfaces() (all []Interface, err error) {
+	for range listTries {
+		if all, err = listInterfaces(); err == nil {
+			return all, nil
+		}
+	}
+	return nil, fmt.Errorf("list interfaces: %w", err)
+}
+
+// listInterfaces makes one attempt to list all interfaces, sorted by index.
+func listInterfaces() ([]Interface, error) {
+	links, err := netlink.LinkList()
 	if err != nil {
 		return nil, err
 	}
@@ -33,24 +53,29 @@ func Interfaces() ([]Interface, error) {
 	}
 	out := make([]Interface, len(links))
 	for i, l := range links {
-		a := l.Attrs()
-		port := a.MasterIndex != 0 && kinds[a.MasterIndex] != "vrf"
-		out[i] = Interface{Index: a.Index, Name: a.Name, MAC: network.MACFrom(a.HardwareAddr), MTU: a.MTU, Port: port}
+		out[i] = interfaceOf(l.Attrs(), kinds[l.Attrs().MasterIndex])
 	}
 	slices.SortFunc(out, func(x, y Interface) int { return x.Index - y.Index })
 	return out, nil
 }
 
-// listTries is how often a list is read if it changes meanwhile, as it does while pods are started.
-const listTries = 5
-
-func listLinks() (links []netlink.Link, err error) {
-	for range listTries {
-		if links, err = netlink.LinkList(); err == nil {
-			return links, nil
-		}
+// interfaceOf converts an interface from the kernel's list. master is the type of its master.
+func interfaceOf(a *netlink.LinkAttrs, master string) Interface {
+	i := Interface{Index: a.Index, Name: a.Name, MAC: network.MACFrom(a.HardwareAddr), MTU: a.MTU, flags: a.RawFlags}
+	i.Port = a.MasterIndex != 0 && master != "vrf" // a VRF is only a routing table
+	if master == "bond" {
+		i.bond = a.MasterIndex
 	}
-	return nil, fmt.Errorf("list interfaces: %w", err)
+	return i
+}
+
+// usable reports whether the interface is a Link.
+func (i Interface) usable() bool {
+	// IFF_RUNNING is the operational state of RFC 2863, which the kernel updates with its event. IFF_LOWER_UP changes
+	// as soon as the driver reports the carrier.
+	const must = unix.IFF_UP | unix.IFF_RUNNING | unix.IFF_LOWER_UP
+	const mustNot = unix.IFF_LOOPBACK | unix.IFF_POINTOPOINT | unix.IFF_NOARP
+	return i.flags&must == must && i.flags&mustNot == 0 && i.MAC != (network.MAC{}) && !i.Port
 }
 
 // Addresses returns the addresses of the interface with their prefixes, sorted. There are none if it has been removed.

@@ -1,8 +1,9 @@
-package layer2
+package netmon
 
 import (
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -11,10 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// addresses caches the addresses that the kernel has on the node's interfaces. In IPVS mode, every node has one for
+// Addresses caches the addresses that the kernel has on the node's interfaces. In IPVS mode, every node has one for
 // each Service, and listing ten thousand takes 27 ms. Therefore they are listed once and then updated by the kernel's
-// events. The zero value is empty.
-type addresses struct {
+// events. The zero value is empty. Its methods may be called with any lock held.
+type Addresses struct {
 	mu     sync.RWMutex
 	byLink map[int]map[netip.Prefix]lifetime // by the interface's index
 	bound  map[netip.Addr]int                // on how many interfaces each address is
@@ -31,7 +32,7 @@ func lifetimeOf(p netip.Prefix, flags int) lifetime {
 }
 
 // load lists all addresses. Events wait until it is done, because they may be newer than the list.
-func (a *addresses) load() error {
+func (a *Addresses) load() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	all, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
@@ -48,7 +49,7 @@ func (a *addresses) load() error {
 }
 
 // update applies an event and reports whether it changed anything. Most events only prolong an address's lifetime.
-func (a *addresses) update(u netlink.AddrUpdate) (changed bool) {
+func (a *Addresses) update(u netlink.AddrUpdate) (changed bool) {
 	p, ok := prefixOf(&u.LinkAddress)
 	if !ok {
 		return false
@@ -58,7 +59,7 @@ func (a *addresses) update(u netlink.AddrUpdate) (changed bool) {
 	return a.set(u.LinkIndex, p, u.NewAddr && u.Flags&unix.IFA_F_DADFAILED == 0, lifetimeOf(p, u.Flags))
 }
 
-func (a *addresses) set(index int, p netip.Prefix, there bool, now lifetime) (changed bool) {
+func (a *Addresses) set(index int, p netip.Prefix, there bool, now lifetime) (changed bool) {
 	link := a.byLink[index]
 	before, was := link[p]
 	if a.byLink == nil || was == there && (!there || before == now) { // events before the first list are ignored
@@ -84,22 +85,22 @@ func (a *addresses) set(index int, p netip.Prefix, there bool, now lifetime) (ch
 	return true
 }
 
-// has reports whether this node's kernel has an address.
-func (a *addresses) has(addr netip.Addr) bool {
+// Has reports whether this node's kernel has an address.
+func (a *Addresses) Has(addr netip.Addr) bool {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	return a.bound[addr] > 0
 }
 
-// of returns an interface's addresses with their prefixes, in no particular order.
-func (a *addresses) of(index int) []netip.Prefix {
+// Of returns an interface's addresses with their prefixes, in no particular order.
+func (a *Addresses) Of(index int) []netip.Prefix {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	return slices.Collect(maps.Keys(a.byLink[index]))
 }
 
 // fromRouters returns the subnets of an interface's addresses that can be from routers.
-func (a *addresses) fromRouters(index int) (out []netip.Prefix) {
+func (a *Addresses) fromRouters(index int) (out []netip.Prefix) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	for p, is := range a.byLink[index] {
@@ -111,7 +112,7 @@ func (a *addresses) fromRouters(index int) (out []netip.Prefix) {
 }
 
 // deprecated returns those subnets of an interface in which all its addresses are deprecated, or from routers if lost returns true.
-func (a *addresses) deprecated(index int, subnets []netip.Prefix, lost func(index int, p netip.Prefix) bool) (out []netip.Prefix) {
+func (a *Addresses) deprecated(index int, subnets []netip.Prefix, lost func(index int, p netip.Prefix) bool) (out []netip.Prefix) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	for _, s := range subnets {
@@ -131,7 +132,7 @@ func (a *addresses) deprecated(index int, subnets []netip.Prefix, lost func(inde
 }
 
 // hasGlobal reports whether an interface has an address that is not link-local, loopback or multicast.
-func (a *addresses) hasGlobal(index int) bool {
+func (a *Addresses) hasGlobal(index int) bool {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	for p := range a.byLink[index] {
@@ -142,8 +143,8 @@ func (a *addresses) hasGlobal(index int) bool {
 	return false
 }
 
-// count returns the number of addresses by interface index.
-func (a *addresses) count() map[int]int {
+// Count returns the number of addresses by interface index.
+func (a *Addresses) Count() map[int]int {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	out := make(map[int]int, len(a.byLink))
@@ -151,4 +152,15 @@ func (a *addresses) count() map[int]int {
 		out[index] = len(link)
 	}
 	return out
+}
+
+// prefixOf converts an address or a destination from the kernel's list.
+func prefixOf(n *net.IPNet) (netip.Prefix, bool) {
+	if n == nil {
+		return netip.Prefix{}, false
+	}
+	ip, ok := netip.AddrFromSlice(n.IP)
+	bits, _ := n.Mask.Size()
+	p := netip.PrefixFrom(ip.Unmap(), bits)
+	return p, ok && p.IsValid()
 }

@@ -1,4 +1,4 @@
-package layer2
+package netmon
 
 import (
 	"context"
@@ -13,6 +13,9 @@ import (
 
 	"heraldlb.io/herald/internal/idle"
 )
+
+// routesRetryWait is the wait before routes are followed again after a failure. Each attempt lists all of them.
+const routesRetryWait = 10 * time.Second
 
 // routes caches the on-link subnets of the kernel's routes. Few nodes need them, and some have a million routes, so
 // that nothing is read before the first call of of.
@@ -50,7 +53,7 @@ func (r *routes) watch(ctx context.Context, changed func(), failed func(error)) 
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(maxRetryWait):
+		case <-time.After(routesRetryWait):
 		}
 	}
 }
@@ -122,19 +125,4 @@ func onLinkSubnet(r netlink.Route) (netip.Prefix, bool) {
 	p, ok := prefixOf(r.Dst)
 	return p, ok && r.Type == unix.RTN_UNICAST && r.Gw == nil && r.Via == nil && len(r.MultiPath) == 0 &&
 		p.Bits() > 0 && !p.IsSingleIP() && p.Addr().IsGlobalUnicast()
-}
-
-// gateway returns the default router of an interface, or the invalid address if there is none.
-func gateway(index int, four bool) netip.Addr {
-	// Only a default route leads to these reserved addresses. Looking up one route is cheap, however many there are.
-	beyond := netip.MustParseAddr("240.0.0.1")
-	if !four {
-		beyond = netip.MustParseAddr("3fff::1")
-	}
-	found, err := netlink.RouteGetWithOptions(beyond.AsSlice(), &netlink.RouteGetOptions{OifIndex: index})
-	if err != nil || len(found) == 0 {
-		return netip.Addr{}
-	}
-	gw, _ := netip.AddrFromSlice(found[0].Gw)
-	return gw.Unmap()
 }

@@ -1,4 +1,4 @@
-package layer2
+package netmon
 
 import (
 	"errors"
@@ -104,25 +104,25 @@ func (a *advertised) isLost(index int, p netip.Prefix) bool {
 }
 
 // FollowRouters sets whether to find out which IPv6 subnets routers no longer advertise.
-func (a *Announcer) FollowRouters(follow bool) { a.advertised.wanted.Store(follow) }
+func (m *Monitor) FollowRouters(follow bool) { m.advertised.wanted.Store(follow) }
 
 // askRouters asks the routers on an interface for their advertisements, until done is closed.
-func (a *Announcer) askRouters(done <-chan struct{}, index int) {
+func (m *Monitor) askRouters(done <-chan struct{}, index int) {
 	began := time.Now()
 	for range solicitations {
 		if err := solicit(index); err != nil {
-			level.Warn(a.logger).Log("msg", "cannot ask routers for their IPv6 prefixes, so an old one may stay in use until its preferred lifetime is over", "err", err)
+			level.Warn(m.logger).Log("msg", "cannot ask routers for their IPv6 prefixes, so an old one may stay in use until its preferred lifetime is over", "err", err)
 		}
 		select {
 		case <-done:
-			a.advertised.conclude(index, nil, began)
+			m.advertised.conclude(index, nil, began)
 			return
 		case <-time.After(solicitationInterval):
 		}
 	}
-	if lost := a.advertised.conclude(index, a.node.addresses.fromRouters(index), began); len(lost) > 0 {
-		level.Info(a.logger).Log("msg", "no router advertises these subnets any more", "subnets", fmt.Sprint(lost))
-		a.reconcileSoon()
+	if lost := m.advertised.conclude(index, m.addresses.fromRouters(index), began); len(lost) > 0 {
+		level.Info(m.logger).Log("msg", "no router advertises these subnets any more", "subnets", fmt.Sprint(lost))
+		m.hooks.LinksChanged()
 	}
 }
 
