@@ -55,8 +55,25 @@ func (s *State) SetMembers(members []network.Member) {
 	}
 }
 
+// SetAttached sets which interfaces of this node still exist and are not ports of a bridge or bond. All others leave Links. It reports
+// whether Links has changed.
+func (s *State) SetAttached(names []string) (changed bool) {
+	s.attached = make(map[string]bool, len(names))
+	for _, name := range names {
+		s.attached[name] = true
+	}
+	before := s.Links
+	s.Links = slices.DeleteFunc(slices.Clone(before), func(i network.Interface) bool { return !s.attached[i.Name] })
+	s.setLinks(s.Members[s.Self].Health.Interfaces) // one may be back before the ring has learned that it was gone
+	return !slices.EqualFunc(before, s.Links, network.Interface.Equal)
+}
+
+// setLinks adds or replaces the interfaces that this node reports in the ring. That report can be older than the last SetAttached.
 func (s *State) setLinks(now []network.Interface) {
 	for _, i := range now {
+		if s.attached != nil && !s.attached[i.Name] {
+			continue
+		}
 		at, known := slices.BinarySearchFunc(s.Links, i.Name, func(o network.Interface, name string) int { return cmp.Compare(o.Name, name) })
 		if known {
 			s.Links[at] = i

@@ -33,6 +33,7 @@ type State struct {
 	sight    view                    // how much of the cluster this node sees in the ring
 	view     view                    // the same, or viewMinority for a while after this speaker was suspended
 	starting bool                    // a member has not reported its interfaces yet
+	attached map[string]bool         // the names that Links may contain; nil until SetAttached is called
 	Moments
 
 	changes     Changes                // since the last Update

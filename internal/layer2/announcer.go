@@ -43,6 +43,7 @@ type Announcer struct {
 	ports         map[int]*port // by interface index
 	listErr       error         // why the interfaces could not be listed
 	published     []Interface
+	attached      []string // see Attached; replaced, never changed
 	questions     []Question
 	peers         []MAC                    // nil until SetPeers is called
 	formerPeers   map[MAC]time.Time        // former peers, and until when they still count as peers
@@ -272,8 +273,16 @@ func (a *Announcer) Interfaces() []Interface {
 	return a.published
 }
 
-// Changed receives a value when Interfaces, Conflicts, Answers or KernelAddresses may return something new. Several
-// changes may be signaled by one value.
+// Attached returns the names of the interfaces that are or were usable, sorted. Unlike Interfaces, it includes those that
+// are down or have no carrier. It omits those that no longer exist, and those that are now ports of a bridge or bond.
+func (a *Announcer) Attached() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.attached
+}
+
+// Changed receives a value when Interfaces, Attached, Conflicts, Answers or KernelAddresses may return something new.
+// Several changes may be signaled by one value.
 func (a *Announcer) Changed() <-chan struct{} { return a.changed }
 
 func (a *Announcer) notify() { idle.Notify(a.changed) }

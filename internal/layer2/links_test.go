@@ -56,6 +56,39 @@ func TestInterfaceIsNotUsedWhileItIsDown(t *testing.T) {
 	}
 }
 
+// The interface has no address left, as after a change by a network manager. Its events matter only because it was used.
+func TestInterfaceIsAttachedUntilItIsAPortOrRemoved(t *testing.T) {
+	n := newNeighbor(t)
+	n.connect("lan0", ourMAC, []string{"192.0.2.11/24"}, nil)
+	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}}
+	check(t, netlink.LinkAdd(bridge))
+	t.Cleanup(func() { check(t, netlink.LinkDel(bridge)) })
+	a, lan := start(t), linkOf(t, "lan0")
+	usesInterface(t, a, "lan0", true)
+	attached := "[lan0]" // as of the last signal
+	expect := func(what, want string) {
+		t.Helper()
+		eventually(t, what+": "+want, func() bool {
+			select {
+			case <-a.Changed():
+				attached = fmt.Sprint(a.Attached())
+			default:
+			}
+			return attached == want
+		})
+	}
+	check(t, netlink.AddrDel(lan, nettest.Address(t, "192.0.2.11/24")))
+	n.carrier("lan0", false)
+	usesInterface(t, a, "lan0", false)
+	expect("without carrier", "[lan0]")
+	check(t, netlink.LinkSetMaster(lan, bridge))
+	expect("in a bridge", "[]")
+	check(t, netlink.LinkSetNoMaster(lan))
+	expect("released", "[lan0]")
+	check(t, netlink.LinkDel(lan))
+	expect("removed", "[]")
+}
+
 func TestBlockedLinkDelaysNoOther(t *testing.T) {
 	dual(t)
 	a := start(t)

@@ -59,12 +59,18 @@ func (a *Announcer) reconcileLoop(ctx context.Context) {
 
 func (a *Announcer) reconcileSoon() { idle.Notify(a.kick) }
 
-// uses reports whether an interface is used, or is to be used even without a subnet.
+// uses reports whether an interface is or was used, or is to be used even without a subnet.
 func (a *Announcer) uses(index int, name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	_, used := a.ports[index]
-	return used || named(a.named, name)
+	return a.everUsed(index) || named(a.named, name)
+}
+
+// everUsed reports whether an interface has a port, or had one. Called with the lock held.
+func (a *Announcer) everUsed(index int) bool {
+	_, is := a.ports[index]
+	_, was := a.lastNeighbors[index]
+	return is || was
 }
 
 // reconcile opens and closes ports and sockets to match the interfaces. It returns when to retry, or the zero time.
@@ -90,6 +96,7 @@ func (a *Announcer) reconcile(now time.Time) (retryAt time.Time) {
 	a.interfaces = inv.Interfaces
 	maps.DeleteFunc(a.lastNeighbors, func(index int, _ neighbors) bool { return inv.Interfaces[index].Name == "" })
 	a.updatePorts(inv.Links, now)
+	a.updateAttached()
 	a.publish()
 
 	for _, p := range a.ports {
@@ -100,6 +107,20 @@ func (a *Announcer) reconcile(now time.Time) (retryAt time.Time) {
 		}
 	}
 	return retryAt
+}
+
+// updateAttached updates the result of Attached, and signals a change.
+func (a *Announcer) updateAttached() {
+	var now []string
+	for index, i := range a.interfaces {
+		if a.everUsed(index) && !i.Port {
+			now = append(now, i.Name)
+		}
+	}
+	if slices.Sort(now); !slices.Equal(now, a.attached) {
+		a.attached = now
+		a.notify()
+	}
 }
 
 // updatePorts opens, changes and closes ports so that they match the links.

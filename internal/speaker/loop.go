@@ -267,6 +267,9 @@ func (l *Loop) readInterfaces() {
 		l.ring.Recheck()
 	}
 	l.links.update(l.state.Config, now)
+	if l.state.SetAttached(l.layer2.driver.Attached()) {
+		l.steering.wake = time.Now() // its table names the links, and the ring does not change if the interface had no carrier
+	}
 }
 
 // returned reports whether a member is back that may have announced something meanwhile. One that has just started has not reported its

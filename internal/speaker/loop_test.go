@@ -117,6 +117,7 @@ type fakeDriver struct {
 	quiet     bool
 	used      []string
 	down      bool // its interface
+	removed   bool // its interface
 	peers     []layer2.MAC
 	conflicts []layer2.Conflict
 	kernel    []layer2.KernelAddress
@@ -165,6 +166,14 @@ func (d *fakeDriver) Interfaces() []layer2.Interface {
 	}
 	return []layer2.Interface{{Name: "eth0", MAC: layer2.MAC{2, 0, 0, 0, 0, 1}, ARP: true, NDP: true, Subnets: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
 		IPv4: netip.MustParseAddr("192.0.2.11")}}
+}
+func (d *fakeDriver) Attached() []string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.removed {
+		return nil
+	}
+	return []string{"eth0"}
 }
 func (d *fakeDriver) Changed() <-chan struct{} { return d.changed }
 func (d *fakeDriver) Set(announced map[netip.Addr]layer2.Scope) {
