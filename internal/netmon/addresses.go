@@ -24,11 +24,12 @@ type Addresses struct {
 // lifetime is what matters of an address's lifetimes (RFC 4862, section 5.5.4).
 type lifetime struct {
 	deprecated bool // the kernel does not use it for new connections
+	permanent  bool // it has no lifetime: it is static
 	fromRouter bool // see fromRouter
 }
 
 func lifetimeOf(p netip.Prefix, flags int) lifetime {
-	return lifetime{flags&unix.IFA_F_DEPRECATED != 0, fromRouter(p, flags)}
+	return lifetime{flags&unix.IFA_F_DEPRECATED != 0, flags&unix.IFA_F_PERMANENT != 0, fromRouter(p, flags)}
 }
 
 // load lists all addresses. Events wait until it is done, because they may be newer than the list.
@@ -111,20 +112,22 @@ func (a *Addresses) fromRouters(index int) (out []netip.Prefix) {
 	return out
 }
 
-// deprecated returns those subnets of an interface in which all its addresses are deprecated, or from routers if lost returns true.
+// deprecated returns those subnets of an interface in which all its addresses are deprecated. It also returns those for which lost
+// returns true, unless the interface uses a static address in them. The subnet of a route may contain no address.
 func (a *Addresses) deprecated(index int, subnets []netip.Prefix, lost func(index int, p netip.Prefix) bool) (out []netip.Prefix) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	for _, s := range subnets {
-		all := false
+		isLost := lost(index, s)
+		ended := isLost
 		for p, is := range a.byLink[index] {
 			if s.Contains(p.Addr()) {
-				if all = is.deprecated || is.fromRouter && lost(index, s); !all {
+				if ended = is.deprecated || isLost && !is.permanent; !ended {
 					break
 				}
 			}
 		}
-		if all {
+		if ended {
 			out = append(out, s)
 		}
 	}

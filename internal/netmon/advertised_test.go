@@ -35,9 +35,9 @@ func TestSubnetsThatNoRouterAdvertisesAreLost(t *testing.T) {
 				return netlink.AddrUpdate{LinkAddress: *network, LinkIndex: 7, Flags: flags, NewAddr: true}
 			}
 			at := func(second int) time.Time { return time.Unix(int64(second), 0) }
-			a.hear(event("old", 0), at(50)) // the node has had it for some time
+			a.hearAddress(event("old", 0), at(50)) // the node has had it for some time
 			a.conclude(7, nil, at(40))
-			if _, ask := a.hear(event("new", unix.IFA_F_PERMANENT), at(60)); ask {
+			if _, ask := a.hearAddress(event("new", unix.IFA_F_PERMANENT), at(60)); ask {
 				t.Error("routers are asked because of a static address")
 			}
 			asked := 0
@@ -47,7 +47,7 @@ func TestSubnetsThatNoRouterAdvertisesAreLost(t *testing.T) {
 				if _, err := fmt.Sscan(second, &n); err != nil {
 					t.Fatal(err)
 				}
-				if _, ask := a.hear(event(name, 0), at(n)); ask {
+				if _, ask := a.hearAddress(event(name, 0), at(n)); ask {
 					asked++
 				}
 			}
@@ -58,11 +58,11 @@ func TestSubnetsThatNoRouterAdvertisesAreLost(t *testing.T) {
 			if got := fmt.Sprint(a.conclude(7, all, at(100))); got != c.want {
 				t.Errorf("lost: %s, want %s", got, c.want)
 			}
-			if _, again := a.hear(event("new", 0), at(150)); again != (c.advertised == "new@100") {
+			if _, again := a.hearAddress(event("new", 0), at(150)); again != (c.advertised == "new@100") {
 				t.Errorf("routers are asked again: %v", again)
 			}
 			was := a.isLost(7, all[0])
-			if found, _ := a.hear(event("old", 0), at(200)); found != was || a.isLost(7, all[0]) {
+			if found, _ := a.hearAddress(event("old", 0), at(200)); found != was || a.isLost(7, all[0]) {
 				t.Errorf("the old one is advertised again: found %v, want %v", found, was)
 			}
 		})

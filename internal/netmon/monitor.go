@@ -3,6 +3,7 @@ package netmon
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 	"github.com/vishvananda/netlink"
+
+	"heraldlb.io/herald/internal/idle"
 )
 
 // resubscribeWait is the wait before a subscription to interface events that has ended is replaced.
@@ -25,6 +28,7 @@ type Monitor struct {
 	missed     atomic.Bool // address events were missed: list the addresses again
 	routes     *routes
 	advertised advertised
+	mayListen  chan struct{} // FollowRouters was called, or routes have changed
 }
 
 // Hooks connect a Monitor to its user. All are required. They are called concurrently, and must return soon.
@@ -39,7 +43,7 @@ type Hooks struct {
 
 // NewMonitor returns a Monitor that calls no hook until Run or List is called.
 func NewMonitor(logger log.Logger, hooks Hooks) *Monitor {
-	m := &Monitor{logger: logger, hooks: hooks, routes: newRoutes()}
+	m := &Monitor{logger: logger, hooks: hooks, routes: newRoutes(), mayListen: make(chan struct{}, 1)}
 	m.missed.Store(true)
 	return m
 }
@@ -51,8 +55,33 @@ func (m *Monitor) Addresses() *Addresses { return &m.addresses }
 func (m *Monitor) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	watching.Go(func() { m.watch(ctx) })
-	watching.Go(func() { m.routes.watch(ctx, m.hooks.LinksChanged, m.logRoutesError) })
+	watching.Go(func() { m.watchRoutes(ctx) })
+	watching.Go(func() { m.watchAdvertisements(ctx) })
 	watching.Wait()
+}
+
+// watchRoutes follows the on-link routes until ctx is done. A new route from a router counts as an advertisement of its subnet.
+func (m *Monitor) watchRoutes(ctx context.Context) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	var before map[subnet]bool
+	changed := func() {
+		now := m.routes.fromRouters()
+		for s := range before {
+			if !now[s] && !slices.Contains(m.addresses.fromRouters(s.index), s.Prefix) {
+				m.advertised.forget(s)
+			}
+		}
+		for s := range now {
+			if !before[s] {
+				m.hear(ctx, s, &asking)
+			}
+		}
+		before = now
+		idle.Notify(m.mayListen)
+		m.hooks.LinksChanged()
+	}
+	m.routes.watch(ctx, changed, m.logRoutesError)
 }
 
 func (m *Monitor) logRoutesError(err error) {
@@ -120,7 +149,7 @@ func (m *Monitor) subscribe(ctx context.Context) error {
 	}
 	receivers.Go(func() {
 		for addr := range addrs {
-			found, ask := m.advertised.hear(addr, time.Now())
+			found, ask := m.advertised.hearAddress(addr, time.Now())
 			if ask {
 				receivers.Go(func() { m.askRouters(done, addr.LinkIndex) })
 			}

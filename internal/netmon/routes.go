@@ -22,8 +22,9 @@ const routesRetryWait = 10 * time.Second
 type routes struct {
 	wanted chan struct{} // of was called
 
-	mu     sync.Mutex
-	onLink map[int][]netip.Prefix // by the interface's index
+	mu      sync.Mutex
+	onLink  map[int][]netip.Prefix // by the interface's index
+	learned map[subnet]bool        // the subnets whose routes are all from router advertisements; replaced, never changed
 }
 
 func newRoutes() *routes { return &routes{wanted: make(chan struct{}, 1)} }
@@ -39,6 +40,13 @@ func (r *routes) of(index int, four bool) (out []netip.Prefix) {
 		}
 	}
 	return out
+}
+
+// fromRouters returns the subnets whose routes are all from router advertisements. The caller must not change the map.
+func (r *routes) fromRouters() map[subnet]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.learned
 }
 
 // watch waits for the first call of of. It then follows the kernel's routes, and calls changed after each change.
@@ -97,13 +105,46 @@ func (r *routes) follow(ctx context.Context, changed func()) error {
 }
 
 func (r *routes) list() error {
-	var now map[int][]netip.Prefix
-	var err error
+	all, err := listOnLink(netlink.FAMILY_ALL, 0)
+	if err != nil {
+		return err
+	}
+	// The kernel's own routes from advertisements have the same protocol as those of static addresses. Only this filter
+	// tells them apart. Programs that handle advertisements in its place, such as NetworkManager, use the protocol "ra".
+	byKernel, err := listOnLink(netlink.FAMILY_V6, unix.RTM_F_PREFIX)
+	if err != nil {
+		return err
+	}
+	onLink, learned := map[int][]netip.Prefix{}, map[subnet]bool{}
+	for route := range all {
+		onLink[route.index] = append(onLink[route.index], route.Prefix)
+		learned[route.subnet] = true
+	}
+	for route := range all {
+		if fromRouter := byKernel[route] || route.protocol == unix.RTPROT_RA; !fromRouter || route.Addr().Is4() {
+			delete(learned, route.subnet)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.onLink, r.learned = onLink, learned
+	return nil
+}
+
+// onLinkRoute is a route to a subnet on the link of an interface.
+type onLinkRoute struct {
+	subnet
+	protocol netlink.RouteProtocol
+	metric   int
+}
+
+// listOnLink returns the set of on-link routes of a family. flags are those of the request.
+func listOnLink(family, flags int) (found map[onLinkRoute]bool, err error) {
 	for range 3 { // the list may be incomplete if the table changes at the same time
-		now = map[int][]netip.Prefix{}
-		err = netlink.RouteListFilteredIter(netlink.FAMILY_ALL, &netlink.Route{}, 0, func(route netlink.Route) bool {
+		found = map[onLinkRoute]bool{}
+		err = netlink.RouteListFilteredIter(family, &netlink.Route{Flags: flags}, 0, func(route netlink.Route) bool {
 			if p, ok := onLinkSubnet(route); ok {
-				now[route.LinkIndex] = append(now[route.LinkIndex], p)
+				found[onLinkRoute{subnet{route.LinkIndex, p}, route.Protocol, route.Priority}] = true
 			}
 			return true
 		})
@@ -112,12 +153,9 @@ func (r *routes) list() error {
 		}
 	}
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return fmt.Errorf("list routes: %w", err)
+		return nil, fmt.Errorf("list routes: %w", err)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.onLink = now
-	return nil
+	return found, nil
 }
 
 // onLinkSubnet returns the destination of a route, and reports whether it is a subnet on the interface's link.
