@@ -58,6 +58,8 @@ type Options struct {
 	Light bool
 	// Programs maps images to the programs that a light lab runs for their containers.
 	Programs map[string]string
+	// Liveness names the containers that a light lab restarts when their liveness probe fails. Others stay frozen until they are thawed.
+	Liveness []string
 	// Kubeadm leaves out the cluster and the control plane's host: the kubelets of all nodes wait for kubeadm. The caller
 	// runs it on the nodes, with --patches=KubeadmPatches and --ignore-preflight-errors=all.
 	Kubeadm bool

@@ -78,7 +78,8 @@ func (s *supervisor) startLightNode(ctx context.Context, h Host, apiReady <-chan
 	_, err = s.run(lightDaemon(onNode(h.Name, procKubelet), h.Name, roleLightKubelet, light.Kubelet{
 		Node: h.Name, Addresses: []netip.Addr{h.Internal4, h.Internal6}, Pods: []netip.Prefix{pods4, pods6}, Version: s.Kubernetes,
 		Kubeconfig: s.place.path("pki", h.Name+".kubeconfig"), API: netip.AddrPortFrom(cp.Internal4, apiPort), CA: s.place.path("pki", "ca.crt"),
-		Token: s.place.token(), Programs: s.Containers, Start: booted, Logs: filepath.Dir(s.place.log("")),
+		Token: s.place.token(), Programs: s.Containers, Liveness: s.Liveness,
+		Start: booted, Logs: filepath.Dir(s.place.log("")),
 	}))
 	if err != nil {
 		return err

@@ -34,6 +34,7 @@ type upSpec struct {
 	Images        []string
 	Light         bool
 	Containers    map[string]string // a light lab's programs, by image
+	Liveness      []string          // see Options
 }
 
 // The supervisor's inherited file descriptors.

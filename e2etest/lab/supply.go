@@ -71,7 +71,7 @@ func (s *upSpec) supply(ctx context.Context, o Options) (err error) {
 }
 
 func (s *upSpec) supplyLight(ctx context.Context, o Options) (err error) {
-	s.Containers = map[string]string{}
+	s.Containers, s.Liveness = map[string]string{}, o.Liveness
 	for image, program := range o.Programs {
 		if s.Containers[image], err = filepath.Abs(program); err != nil {
 			return err

@@ -43,6 +43,7 @@ type Kubelet struct {
 	API        netip.AddrPort
 	CA, Token  string            // files, for pods that use the API server
 	Programs   map[string]string // the programs that run as containers, by image
+	Liveness   []string          // the names of the containers whose liveness probes are run
 	Start      []string          // the command that starts them, with their own commands as arguments; empty to start them directly
 	Logs       string            // a directory
 	Version    string

@@ -95,6 +95,7 @@ func (p *pod) runContainer(ctx context.Context, i int) {
 		})
 		alive, stop := context.WithCancel(ctx)
 		go p.probe(alive, i)
+		go p.keepAlive(alive, &p.Spec.Containers[i], process)
 		select {
 		case err = <-ended:
 			stop()
@@ -185,9 +186,7 @@ func (p *pod) probe(ctx context.Context, i int) {
 	check := func(context.Context) error { return nil }
 	wait, tolerated := 10*time.Second, 3
 	if r := c.ReadinessProbe; r != nil && r.HTTPGet != nil {
-		url := "http://" + netip.AddrPortFrom(p.ips[0], portOf(c, r.HTTPGet.Port)).String() + r.HTTPGet.Path
-		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Duration(max(r.TimeoutSeconds, 1)) * time.Second}
-		check = func(ctx context.Context) error { return get(ctx, client, url) }
+		check = p.httpCheck(c, r)
 		if r.PeriodSeconds > 0 {
 			wait = time.Duration(r.PeriodSeconds) * time.Second
 		}
