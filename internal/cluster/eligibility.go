@@ -177,7 +177,7 @@ func (s *State) fact(name string, e *Electorate) *Fact {
 	if _, alive := s.Members[name]; !known && !alive {
 		return nil
 	}
-	f := &Fact{Candidate: s.candidate(name)}
+	f := &Fact{Candidate: s.candidate(name, e.addr, e.allNodes)}
 	f.Candidate.Endpoint, f.Candidate.Steers = true, e.allNodes && s.Members[name].Health.Steers
 	if known {
 		f.Scope, f.Candidate.Weight, f.Candidate.Selected = scope(e.Advertisements, n)
@@ -214,8 +214,9 @@ func scope(advertisements []config.L2Advertisement, n Node) (s network.Scope, we
 	return s, weight, selected
 }
 
-// candidate returns the part of a node's eligibility that is the same for all addresses and protocols.
-func (s *State) candidate(name string) election.Candidate {
+// candidate returns the part of a node's eligibility that is the same for all protocols. allNodes says that all nodes serve
+// the address, so that outdated rules would send its connections to the wrong ones.
+func (s *State) candidate(name string, addr netip.Addr, allNodes bool) election.Candidate {
 	n := s.Nodes[name]
 	member, alive := s.Members[name]
 	return election.Candidate{
@@ -226,6 +227,8 @@ func (s *State) candidate(name string) election.Candidate {
 		ServicePathDown:    member.Health.ServicePathDown,
 		ServicePathSilent:  member.Health.ServicePathSilent,
 		Draining:           n.Draining || member.Health.Draining,
+		Impaired:           member.Health.Impaired.Has(addr) || allNodes && member.Health.Outdated,
+		Outdated:           member.Health.Outdated,
 		NotReady:           n.NotReady,
 		Cordoned:           n.Cordoned,
 		Away:               member.Away,

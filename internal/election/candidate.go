@@ -32,6 +32,8 @@ type Candidate struct {
 	ServicePathDown bool
 	// Draining: the node is being drained, or its speaker hands over its addresses.
 	Draining bool
+	// Impaired: the node cannot serve all clients, or soon cannot. Its connections survive a move (see package steering).
+	Impaired bool
 
 	// A node with one of the following faults gets no addresses if another node can have them, but keeps those that it has. The fault is
 	// that of a control process, or expected later. It does not prove that traffic is not served.
@@ -42,6 +44,8 @@ type Candidate struct {
 	NetworkUnavailable bool
 	// NotReady: the node's kubelet does not report it Ready.
 	NotReady bool
+	// Outdated: the node's steering container does not answer, so connections would break when an address moves to the node.
+	Outdated bool
 	// Cordoned: the node is unschedulable.
 	Cordoned bool
 
@@ -76,6 +80,7 @@ const (
 	PartialEndpoints Reason = "PartialEndpoints" // the node cannot serve all Services that share the address, and another one can
 	OnlyTerminating  Reason = "OnlyTerminating"  // the node's endpoints all terminate, and another node has ready ones
 	Draining         Reason = "Draining"         // the node is being drained, and another one is not
+	Impaired         Reason = "Impaired"         // the node cannot serve all clients, and another one can
 	LessPreferred    Reason = "LessPreferred"    // advertisements prefer the owner
 	Claimed          Reason = "Claimed"          // the owner has claimed the address and is no worse
 	Unclaimed        Reason = "Unclaimed"        // no node has claimed the address yet
@@ -137,11 +142,15 @@ func (c *Candidate) answers() bool { return c.Alive && c.Selected && c.Reachable
 //   - partial: it drops the traffic of some Services now
 //   - terminating: its endpoints may refuse new connections, and kube-proxy's health check fails
 //   - draining: it is about to be removed
+//   - impaired: it serves some clients badly
+//   - outdated: it would reset the connections of the former owner
 //   - not Ready: often only the kubelet is gone
 //   - cordoned: it may be drained soon
 const (
 	standingCordoned = 1 << iota
 	standingNotReady
+	standingOutdated
+	standingImpaired
 	standingDraining
 	standingTerminating
 	standingPartial
@@ -169,6 +178,9 @@ func (c *Candidate) keeping() int {
 	if c.Draining {
 		s += standingDraining
 	}
+	if c.Impaired {
+		s += standingImpaired
+	}
 	return s
 }
 
@@ -179,6 +191,9 @@ func (c *Candidate) inheriting() int {
 	}
 	if c.NetworkUnavailable {
 		s += standingNetworkUnavailable
+	}
+	if c.Outdated {
+		s += standingOutdated
 	}
 	if c.NotReady {
 		s += standingNotReady
@@ -199,8 +214,10 @@ func (c *Candidate) fault() Reason {
 		return PartialEndpoints
 	case c.Terminating:
 		return OnlyTerminating
-	default:
+	case c.Draining:
 		return Draining
+	default:
+		return Impaired
 	}
 }
 

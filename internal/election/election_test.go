@@ -28,6 +28,8 @@ func noNetwork(c *Candidate)   { c.NetworkUnavailable = true }
 func terminating(c *Candidate) { c.Terminating = true }
 func draining(c *Candidate)    { c.Draining = true }
 func pathDown(c *Candidate)    { c.ServicePathDown = true }
+func impaired(c *Candidate)    { c.Impaired = true }
+func outdated(c *Candidate)    { c.Outdated = true }
 func pathSilent(c *Candidate)  { c.ServicePathSilent = true }
 func partial(c *Candidate)     { c.Partial = true }
 func silent(c *Candidate)      { c.LinkSilent = true }
@@ -120,6 +122,9 @@ func TestTheOwnerStaysUnlessAnotherServesBetter(t *testing.T) {
 		{"a fault of the service path moves the address", with("a", pathDown), []Candidate{with("b", draining)}, false, ServicePathDown, "[b]"},
 		{"also to one that serves only some of the Services", with("a", pathDown), []Candidate{with("b", partial)}, false, ServicePathDown, "[b]"},
 		{"and to one that may have no network", with("a", pathDown), []Candidate{with("b", noNetwork)}, false, ServicePathDown, "[b]"},
+		{"an impaired node gives it up", with("a", impaired), []Candidate{with("b", outdated), with("c", cordoned)}, false, Impaired, "[c]"},
+		{"unless the other one is draining", with("a", impaired), []Candidate{with("b", draining)}, false, Fit, "[a]"},
+		{"one with outdated rules keeps it", with("a", outdated), []Candidate{fit("b")}, false, Fit, "[b]"},
 		{"a silent link moves the address", with("a", silent), []Candidate{with("b", pathDown)}, false, LinkSilent, "[b]"},
 		{"a link that is silent for all does not", with("a", silent), []Candidate{with("b", silent)}, false, Fit, "[a b]"},
 		{"a fault of all service paths does not", with("a", pathDown), []Candidate{with("b", pathDown)}, false, Fit, "[a b]"},
@@ -280,6 +285,8 @@ func genCandidate() *rapid.Generator[Candidate] {
 			Partial:            !often("partial"),
 			Terminating:        !often("terminating"),
 			Draining:           !often("draining"),
+			Impaired:           !often("impaired"),
+			Outdated:           !often("outdated"),
 			NotReady:           !often("notReady"),
 			Cordoned:           !often("cordoned"),
 			Away:               !often("away"),

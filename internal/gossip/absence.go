@@ -247,7 +247,8 @@ func (s *absences) set(a *absence, p phase, m record) {
 	if p != checking {
 		a.member = record{instance: m.instance, revision: m.revision, latest: m.revision, Member: Member{Node: m.Node, Addr: m.Addr, Version: m.Version, Away: true,
 			Health: Health{Interfaces: m.Health.Interfaces, Held: m.Health.Held, ServicePathDown: m.Health.ServicePathDown, Unheard: m.Health.Unheard,
-				Lingering: m.Health.Lingering, Rules: m.Health.Rules}}}
+				Lingering: m.Health.Lingering, Rules: m.Health.Rules, SteppedBack: m.Health.SteppedBack,
+				Impaired: m.Health.Impaired, Outdated: m.Health.Outdated}}}
 	}
 	s.changeDigest(before, a.hash())
 	s.metrics.absences.Set(float64(len(s.list(checking, away))))

@@ -70,7 +70,14 @@ const (
 	flagLingering         = 1 << 1 // the filter follows
 	flagRules             = 1 << 2 // passing or answering ones
 	flagAnsweringRules    = 1 << 3
+	flagSteppedBack       = 1 << 4
+	flagEchoes            = 1 << 5
+	flagImpairedIPv4      = 1 << 6
+	flagImpairedIPv6      = 1 << 7
 )
+
+// The third byte of flags.
+const flagOutdated = 1 << 0
 
 const (
 	flagARP    = 1 << 0
@@ -91,6 +98,7 @@ const (
 //   - for its source ports: among which nodes they are divided (4 bytes), number of the kept ranges (2), the ranges (2 each)
 //   - more flags
 //   - unless it is empty, the filter of the addresses with lingering connections
+//   - further flags
 func (m meta) encode(limit int) []byte {
 	version := m.version[:min(len(m.version), maxVersion)]
 	tail := append([]byte{byte(len(version))}, version...)
@@ -143,21 +151,11 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 	for r := range m.Ports.Kept.All() {
 		all = binary.BigEndian.AppendUint16(all, uint16(r))
 	}
-	var more byte
-	if m.ServicePathSilent {
-		more |= flagServicePathSilent
+	all = append(all, m.moreFlags())
+	if m.Lingering != (network.AddressFilter{}) {
+		all = append(all, m.Lingering[:]...)
 	}
-	if m.Rules != network.NoRules {
-		more |= flagRules
-	}
-	if m.Rules == network.AnsweringRules {
-		more |= flagAnsweringRules
-	}
-	if m.Lingering == (network.AddressFilter{}) {
-		all = append(all, more)
-	} else {
-		all = append(append(all, more|flagLingering), m.Lingering[:]...)
-	}
+	all = append(all, flag(m.Outdated, flagOutdated))
 	if len(all) > limit {
 		b[1] |= flagExcerpt
 		return b
@@ -180,33 +178,27 @@ func appendHeld(b, before, a []byte) []byte {
 	return append(append(b, first), a[same:]...)
 }
 
-func (m meta) flags() (flags byte) {
-	for _, f := range []struct {
-		set bool
-		bit byte
-	}{
-		{m.Draining, flagDraining}, {m.Restarting, flagRestarting}, {m.ServicePathDown, flagServicePathDown}, {m.starting, flagStarting},
-		{m.excerpt, flagExcerpt}, {m.Unheard, flagUnheard}, {m.Steers, flagSteers},
-	} {
-		if f.set {
-			flags |= f.bit
-		}
+func (m meta) flags() byte {
+	return flag(m.Draining, flagDraining) | flag(m.Restarting, flagRestarting) | flag(m.ServicePathDown, flagServicePathDown) |
+		flag(m.starting, flagStarting) | flag(m.excerpt, flagExcerpt) | flag(m.Unheard, flagUnheard) | flag(m.Steers, flagSteers)
+}
+
+func (m meta) moreFlags() byte {
+	return flag(m.ServicePathSilent, flagServicePathSilent) | flag(m.Lingering != network.AddressFilter{}, flagLingering) |
+		flag(m.Rules != network.NoRules, flagRules) | flag(m.Rules == network.AnsweringRules, flagAnsweringRules) |
+		flag(m.SteppedBack, flagSteppedBack) | flag(m.Echoes, flagEchoes) |
+		flag(m.Impaired.IPv4, flagImpairedIPv4) | flag(m.Impaired.IPv6, flagImpairedIPv6)
+}
+
+func flag(set bool, bit byte) byte {
+	if set {
+		return bit
 	}
-	return flags
+	return 0
 }
 
 func appendInterface(b []byte, i Interface) []byte {
-	var flags byte
-	if i.ARP {
-		flags |= flagARP
-	}
-	if i.NDP {
-		flags |= flagNDP
-	}
-	if i.Silent {
-		flags |= flagSilent
-	}
-	b = append(b, flags)
+	b = append(b, flag(i.ARP, flagARP)|flag(i.NDP, flagNDP)|flag(i.Silent, flagSilent))
 	b = append(b, i.MAC[:]...)
 	b = append(b, byte(len(i.Name)))
 	b = append(b, i.Name...)
@@ -282,6 +274,8 @@ func decode(b []byte) (meta, error) {
 		if len(r.b) > 0 { // version 6 ends here
 			more := r.byte()
 			m.ServicePathSilent = more&flagServicePathSilent != 0
+			m.SteppedBack, m.Echoes = more&flagSteppedBack != 0, more&flagEchoes != 0
+			m.Impaired = network.Families{IPv4: more&flagImpairedIPv4 != 0, IPv6: more&flagImpairedIPv6 != 0}
 			switch {
 			case more&flagAnsweringRules != 0:
 				m.Rules = network.AnsweringRules
@@ -291,6 +285,9 @@ func decode(b []byte) (meta, error) {
 			if more&flagLingering != 0 {
 				copy(m.Lingering[:], r.bytes(len(m.Lingering)))
 			}
+		}
+		if len(r.b) > 0 { // version 7 ends here
+			m.Outdated = r.byte()&flagOutdated != 0
 		}
 	}
 	if r.short || len(m.version) > maxVersion {

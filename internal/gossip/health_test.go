@@ -19,6 +19,11 @@ func TestHealthEncoding(t *testing.T) {
 		{ServicePathSilent: true},
 		{Unheard: true},
 		{Steers: true},
+		{SteppedBack: true},
+		{Echoes: true},
+		{Impaired: network.Families{IPv4: true}},
+		{Impaired: network.Families{IPv6: true}},
+		{Outdated: true, Lingering: network.AddressFilter{1}},
 		{Rules: network.PassingRules},
 		{Rules: network.AnsweringRules},
 		{ServicePathSilent: true, Lingering: network.AddressFilter{1, 31: 0x80}},
@@ -90,9 +95,9 @@ func TestMalformedHealth(t *testing.T) {
 	m := meta{version: "v1", Health: Health{Interfaces: []Interface{{Name: "eth0", Subnets: []netip.Prefix{netip.MustParsePrefix("2001:db8::/64")}}},
 		Held: []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")}}}
 	whole := m.encode(512)
-	ports := len(whole) - 1 - 4 - 2 // version 5 of the speaker ends here, and version 4 before the number of reached nodes
+	ports := len(whole) - 2 - 4 - 2 // version 5 of the speaker ends here, and version 4 before the number of reached nodes
 	for i := range whole {
-		if i == ports || i == ports-1 || i == len(whole)-1 { // version 6 ends before the second flags
+		if i == ports || i == ports-1 || i >= len(whole)-2 { // versions 6 and 7 end before the second and third flags
 			continue
 		}
 		if _, err := decode(whole[:i]); err == nil {
@@ -144,6 +149,10 @@ func TestHealthEqual(t *testing.T) {
 		"service proxy": func(h *Health, _ *Interface) { h.ServicePathSilent = true },
 		"routers":       func(h *Health, _ *Interface) { h.Unheard = true },
 		"lingering":     func(h *Health, _ *Interface) { h.Lingering.Add(netip.MustParseAddr("192.0.2.1")) },
+		"stepped back":  func(h *Health, _ *Interface) { h.SteppedBack = true },
+		"echoes":        func(h *Health, _ *Interface) { h.Echoes = true },
+		"impaired":      func(h *Health, _ *Interface) { h.Impaired.IPv6 = true },
+		"outdated":      func(h *Health, _ *Interface) { h.Outdated = true },
 		"name":          func(_ *Health, i *Interface) { i.Name = "eth1" },
 		"MAC":           func(_ *Health, i *Interface) { i.MAC = network.MAC{2, 0, 0, 0, 0, 2} },
 		"ports":         func(_ *Health, i *Interface) { i.PortMACs = []network.MAC{{2, 0, 0, 0, 0, 2}} },

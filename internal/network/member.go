@@ -55,6 +55,19 @@ type Health struct {
 	// Rules says which rules the member's steering container writes. It is also set while the container restarts.
 	Rules Rules
 
+	// SteppedBack: probes have shown that steering does not work on the member's node. Other nodes send it only probes.
+	SteppedBack bool
+
+	// Echoes: the member's kernel sends the probes of other nodes back.
+	Echoes bool
+
+	// Impaired: the member's node cannot serve all clients of these families, or soon cannot. It has a steering container,
+	// so its connections go on while other nodes get the new ones.
+	Impaired Families
+
+	// Outdated: the member's steering container does not answer, and its rules expire soon or lack a change.
+	Outdated bool
+
 	// Interfaces are those on which the member can announce now. If they do not fit into a message, the last ones are
 	// omitted.
 	Interfaces []Interface
@@ -74,6 +87,12 @@ type Health struct {
 	Lingering AddressFilter
 }
 
+// Families is a set of IP families.
+type Families struct{ IPv4, IPv6 bool }
+
+// Has reports whether the set has the family of an address.
+func (f Families) Has(addr netip.Addr) bool { return addr.Is4() && f.IPv4 || addr.Is6() && f.IPv6 }
+
 // Rules is a kind of rules for steering, the earliest first. The kinds differ in what they do when another node asks about an
 // unknown connection.
 type Rules int
@@ -91,5 +110,6 @@ const (
 func (h Health) Equal(o Health) bool {
 	return h.Draining == o.Draining && h.Restarting == o.Restarting && h.ServicePathDown == o.ServicePathDown && h.ServicePathSilent == o.ServicePathSilent && h.Unheard == o.Unheard && h.Steers == o.Steers &&
 		slices.EqualFunc(h.Interfaces, o.Interfaces, Interface.Equal) && slices.Equal(h.Held, o.Held) && slices.Equal(h.Reached, o.Reached) &&
-		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules
+		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules &&
+		h.SteppedBack == o.SteppedBack && h.Echoes == o.Echoes && h.Impaired == o.Impaired && h.Outdated == o.Outdated
 }

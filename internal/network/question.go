@@ -37,3 +37,7 @@ type Conflict struct {
 	// this node continues to answer for the address and defends it.
 	Held bool
 }
+
+// ClientTTL is the TTL of a packet that a node sends to try an address as a client. The receiver steers it, although it takes
+// other packets from nodes as steered already. No packet of a real client arrives with this TTL.
+const ClientTTL = 130

@@ -44,7 +44,7 @@ func (p *Planner) opens(a *address) time.Time {
 	}
 	at := latest(v.since, p.cluster.Offered.At.Add(cluster.Settling))
 	switch v.why {
-	case election.ServicePathDown:
+	case election.ServicePathDown, election.Impaired:
 		return latest(at, v.since.Add(cluster.CommonFault))
 	case election.LinkSilent, election.NoInterface:
 		return latest(at, p.cluster.Linked.At.Add(commonSilence))

@@ -21,6 +21,7 @@ var because = map[election.Reason]string{
 	election.PartialEndpoints: "unable to serve all Services that share the address",
 	election.OnlyTerminating:  "all its endpoints are terminating",
 	election.Draining:         "draining",
+	election.Impaired:         "unable to serve all clients",
 	election.LessPreferred:    "another node is preferred",
 	election.Requested:        "requested with heraldctl move",
 	election.Rebalanced:       "more addresses than its share",

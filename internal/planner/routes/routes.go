@@ -208,7 +208,8 @@ func (r *Planner) delay(why election.Reason) time.Duration {
 	switch why {
 	case election.Draining: // the routes ask routers to prefer other nodes, see network.Route.Leaving
 		return r.drainDelay
-	case election.ServicePathDown: // all nodes may be about to detect the same fault, and then none of them must withdraw
+	case election.ServicePathDown, election.Impaired:
+		// All nodes may be about to detect the same fault, and then none of them must withdraw.
 		return cluster.CommonFault
 	}
 	return 0
