@@ -119,6 +119,8 @@ type Target struct {
 	Port   uint16
 	// Flows is how many connections are tried, each from another port. A service proxy sends them to different pods.
 	Flows int
+	// Steered means that the host passes the flows to the nodes that serve them, as it does with those of clients.
+	Steered bool
 }
 
 // Result counts what became of the flows to a Target. Flows that came back to this node count as neither: a router or the owner chose this node
@@ -150,7 +152,7 @@ func (f *flow) receive(s segment) (reset segment, ok bool) {
 	case s.flags&flagSYN != 0:
 		f.ended = true
 		f.Answered++
-		return segment{from: f.syn.from, to: f.syn.to, sequence: s.answer, flags: flagRST}, true
+		return segment{from: f.syn.from, to: f.syn.to, sequence: s.answer, flags: flagRST, ttl: f.syn.ttl}, true
 	}
 	return reset, false
 }
@@ -160,6 +162,9 @@ func flowsOf(targets []Target, results []Result, first int) (flows []flow) {
 	for i, t := range targets {
 		for range t.Flows {
 			syn := segment{from: netip.AddrPortFrom(t.Source, uint16(first+len(flows))), to: netip.AddrPortFrom(t.Addr, t.Port), sequence: rand.Uint32(), flags: flagSYN}
+			if t.Steered {
+				syn.ttl = network.ClientTTL
+			}
 			flows = append(flows, flow{Target: &targets[i], Result: &results[i], syn: syn})
 		}
 	}

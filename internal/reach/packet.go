@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"cmp"
 	"encoding/binary"
 	"net/netip"
 
@@ -25,6 +26,7 @@ type segment struct {
 	from, to         netip.AddrPort
 	sequence, answer uint32
 	flags            byte
+	ttl              byte // 0 for the usual one; parse does not read it
 }
 
 // appendFrame appends an Ethernet frame with the segment.
@@ -34,20 +36,21 @@ func (s segment) appendFrame(b []byte, source, target network.MAC) []byte {
 	if s.flags&flagSYN != 0 {
 		length += 4 // the maximum segment size
 	}
+	ttl := cmp.Or(s.ttl, 64)
 	from, to := s.from.Addr().AsSlice(), s.to.Addr().AsSlice()
 	if s.to.Addr().Is4() {
 		b = binary.BigEndian.AppendUint16(b, unix.ETH_P_IP)
 		at := len(b)
 		b = append(b, 4<<4|ipv4Len/4, 0)
 		b = binary.BigEndian.AppendUint16(b, uint16(ipv4Len+length))
-		b = append(b, 0, 0, 0x40, 0, 64, unix.IPPROTO_TCP, 0, 0) // don't fragment; 64 hops
+		b = append(b, 0, 0, 0x40, 0, ttl, unix.IPPROTO_TCP, 0, 0) // don't fragment
 		b = append(append(b, from...), to...)
 		binary.BigEndian.PutUint16(b[at+10:], checksum(0, b[at:]))
 	} else {
 		b = binary.BigEndian.AppendUint16(b, unix.ETH_P_IPV6)
 		b = append(b, 6<<4, 0, 0, 0)
 		b = binary.BigEndian.AppendUint16(b, uint16(length))
-		b = append(b, unix.IPPROTO_TCP, 64)
+		b = append(b, unix.IPPROTO_TCP, ttl)
 		b = append(append(b, from...), to...)
 	}
 	at := len(b)

@@ -32,6 +32,7 @@ type Attempt struct {
 	Via       network.MAC // see Target; zero if packets go to Router
 	Router    netip.Addr
 	Port      uint16 // TCP; 0 if none can be tried
+	Steered   bool   // see Target
 	// Ask: clients on the link ask for the address by ARP or NDP.
 	Ask bool
 	// Request is that of a user who waits for the result, if there is one. The address is then tried at once, and earlier results do not count.
@@ -227,7 +228,8 @@ func (p *Prober) connectionsDue(now time.Time) map[link][]trial {
 	for _, k := range due[:min(len(due), perSecond)] {
 		s := p.subjects[k]
 		on := link{s.Interface, k.Addr.Is4()}
-		out[on] = append(out[on], trial{k, Target{Source: s.Source, Via: s.Via, Addr: k.Addr, Port: s.Port, Flows: s.connected.flows()}, s.Router})
+		target := Target{Source: s.Source, Via: s.Via, Addr: k.Addr, Port: s.Port, Flows: s.connected.flows(), Steered: s.Steered}
+		out[on] = append(out[on], trial{k, target, s.Router})
 	}
 	return out
 }
@@ -258,13 +260,35 @@ func (p *Prober) tryConnections(trials map[link][]trial, now time.Time) (err err
 				targets[i].Via = p.macOf(on.name, t.router, now)
 			}
 		}
-		results, failed := p.connect(on.name, targets)
+		results, failed := p.connectAll(on.name, targets)
 		for i, r := range results {
 			p.add(all[i].Key, verdictOf(r), func(s *subject) *history { return &s.connected })
 		}
 		err = errors.Join(err, failed)
 	}
 	return err
+}
+
+// connectAll tries targets. If steering gives all flows of one to this node, as with session affinity, they show nothing. Then the
+// owner has to serve them itself.
+func (p *Prober) connectAll(link string, targets []Target) ([]Result, error) {
+	results, err := p.connect(link, targets)
+	var again []Target
+	var at []int
+	for i, r := range results {
+		if t := targets[i]; t.Steered && r == (Result{}) {
+			t.Steered = false
+			again, at = append(again, t), append(at, i)
+		}
+	}
+	if len(again) == 0 {
+		return results, err
+	}
+	direct, err := p.connect(link, again)
+	for i, r := range direct {
+		results[at[i]] = r
+	}
+	return results, err
 }
 
 // askAll sends ARP or NDP requests, all at the same time.

@@ -167,3 +167,25 @@ func TestInterfaceThatIsGoneSaysNothingAboutAddresses(t *testing.T) {
 		}
 	})
 }
+
+// With session affinity, all flows of this node have the same serving node, which can be this one.
+func TestOwnerServesFlowsThatSteeringBringsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, l, wish := newFake(1)
+		p.connect = func(link string, targets []Target) ([]Result, error) {
+			if targets[0].Steered {
+				return make([]Result, len(targets)), nil
+			}
+			return l.connect(link, targets)
+		}
+		go p.Run(t.Context())
+		for key, a := range wish {
+			a.Steered = true
+			p.Set(map[Key]Attempt{key: a}, time.Second)
+			time.Sleep(usual)
+			if got := p.Reports()[key].Verdict; got != v1beta1.ResultReached {
+				t.Errorf("the verdict is %q", got)
+			}
+		}
+	})
+}
