@@ -65,6 +65,7 @@ var withTimers = []string{
 	"TestPodsAreReadyAfterReconnect",
 	"TestPodsAreReadyAgainAfterAnOutageOfTheAPIServer",
 	"TestServicesFollowTheProvidersPrefix",
+	"TestSteeringStepsBack",
 }
 
 // withContainers contains tests that belong to the part with containers although they can run on a light lab. They restart

@@ -2610,6 +2610,10 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="ServicePathHealthy")].status
       name: Service path
       type: string
+    - jsonPath: .status.features.steering.state
+      name: Steering
+      priority: 1
+      type: string
     - jsonPath: .status.sessions[*].state
       name: BGP
       type: string
@@ -2653,8 +2657,10 @@ spec:
                   while they are true. "ReversePathFiltered": the node's kernel drops packets of some clients. "PrefixLimitNear":
                   routers send so many prefixes that their sessions may be closed. "UDPBlocked": a firewall between nodes drops
                   UDP. "GossipTruncated": the node has too many networks to report all of them to the other speakers. "LinkSilent":
-                  no neighbor answers on some interfaces. "NotSteering": an advertisement has distribution AllNodes, but this node
-                  cannot take part, or its firewall drops packets for other nodes. "ConntrackFull": the node's kernel drops new connections, because its connection tracking table
+                  no neighbor answers on some interfaces. "NotSteering": the node serves only what reaches it, although an
+                  advertisement has distribution AllNodes, or because steering has failed on it. "ReturnPathLost": answers follow
+                  the node's routes, because the return path has failed on it. Both have the reasons of status.features.
+                  "ConntrackFull": the node's kernel drops new connections, because its connection tracking table
                   is full. "NoReturnRoute": the node has no default route, so distant clients of some addresses get no replies.
                   "EgressPortsFull": pods can soon open no more connections to a destination with the address of their Service.
                   "DetectionTooFast": running nodes are declared dead again and again, so addresses move needlessly.
@@ -2786,6 +2792,92 @@ spec:
                 maxItems: 250
                 type: array
                 x-kubernetes-list-type: atomic
+              features:
+                description: features says what the steering container does on the
+                  node. Speakers of earlier versions omit it.
+                properties:
+                  egress:
+                    description: 'egress: pods of the node connect to the outside
+                      with the addresses of their Services.'
+                    properties:
+                      message:
+                        description: message explains the reason.
+                        maxLength: 1024
+                        type: string
+                      reason:
+                        description: |-
+                          reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
+                          all other errors.
+                        maxLength: 64
+                        type: string
+                      state:
+                        description: |-
+                          state is "Active"; "Unused" if the node has no need for the feature; "Starting" until the container has seen it
+                          work; "Off" if it is not installed; or "Unavailable". Unless it is "Active", the node works as it does without
+                          the feature.
+                        type: string
+                    required:
+                    - state
+                    type: object
+                  outdated:
+                    description: |-
+                      outdated: the container does not answer, and its rules expire soon or lack a change. The node gets no
+                      further addresses, and gives up those with distribution AllNodes.
+                    type: boolean
+                  returnPath:
+                    description: 'returnPath: answers leave by the way that the requests
+                      came.'
+                    properties:
+                      message:
+                        description: message explains the reason.
+                        maxLength: 1024
+                        type: string
+                      reason:
+                        description: |-
+                          reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
+                          all other errors.
+                        maxLength: 64
+                        type: string
+                      state:
+                        description: |-
+                          state is "Active"; "Unused" if the node has no need for the feature; "Starting" until the container has seen it
+                          work; "Off" if it is not installed; or "Unavailable". Unless it is "Active", the node works as it does without
+                          the feature.
+                        type: string
+                    required:
+                    - state
+                    type: object
+                  steering:
+                    description: 'steering: the node passes packets to the nodes that
+                      serve their connections.'
+                    properties:
+                      message:
+                        description: message explains the reason.
+                        maxLength: 1024
+                        type: string
+                      reason:
+                        description: |-
+                          reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
+                          all other errors.
+                        maxLength: 64
+                        type: string
+                      state:
+                        description: |-
+                          state is "Active"; "Unused" if the node has no need for the feature; "Starting" until the container has seen it
+                          work; "Off" if it is not installed; or "Unavailable". Unless it is "Active", the node works as it does without
+                          the feature.
+                        type: string
+                    required:
+                    - state
+                    type: object
+                required:
+                - egress
+                - returnPath
+                - steering
+                type: object
               gossip:
                 description: gossip is the speaker's view of the other speakers.
                 properties:
@@ -2816,6 +2908,19 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              impaired:
+                description: |-
+                  impaired lists the IP families for which the node gets no new connections while another node can serve them.
+                  The conditions say why. Reported only with the steering container, because otherwise connections break when
+                  addresses move.
+                items:
+                  description: IPFamily is an IP family, written as in a Service.
+                  enum:
+                  - IPv4
+                  - IPv6
+                  type: string
+                type: array
+                x-kubernetes-list-type: set
               interfaces:
                 description: interfaces on which the speaker can announce addresses
                   with ARP and NDP.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"time"
 
+	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 
 	"heraldlb.io/herald/internal/cmdline"
@@ -25,6 +27,7 @@ func steer(ctx context.Context) error {
 	flags := cmdline.New("speaker steer", "Distributes connections to all nodes, as the speaker in the same pod says.")
 	socket := flags.String("steering-socket", "/run/herald/steering.sock", "`file` of the Unix socket to listen on")
 	steers := flags.Bool("steer-connections", true, "distribute connections to the nodes that serve them. If false, answers still leave by the way that the requests came")
+	health := flags.String("health-bind", "", "`address:port` of /healthz, for a liveness probe. Empty: none")
 	if err := flags.Parse(os.Args[2:]); err != nil {
 		return err
 	}
@@ -44,7 +47,25 @@ func steer(ctx context.Context) error {
 			level.Warn(logger).Log("msg", "tables of an earlier container may remain on this node", "err", err)
 		}
 	}
+	if *health != "" {
+		go serveHealth(ctx, *health, *socket, logger)
+	}
 	return agent.Serve(ctx, *socket, k, logger)
+}
+
+// serveHealth serves /healthz until ctx is done. It answers only if the speaker would get an answer too.
+func serveHealth(ctx context.Context, address, socket string, logger log.Logger) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
+		if err := agent.Ping(r.Context(), socket); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
+	})
+	server := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	context.AfterFunc(ctx, func() { server.Close() })
+	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+		level.Error(logger).Log("msg", "cannot serve the liveness probe: set another port for it and for --health-bind", "err", err)
+	}
 }
 
 // kernel runs the driver's methods with the capability that they need.
@@ -87,8 +108,10 @@ func (k *kernel) Apply(t steering.Table) error {
 	k.idle = len(t.Addresses)+len(t.Egress.Addresses)+len(t.Egress.Pods) == 0
 	return privilege.With(privilege.NetAdmin, func() error {
 		if k.proxy != nil {
-			if err := k.proxy.Check(time.Now()); err != nil {
+			if err := k.proxy.Check(time.Now()); errors.As(err, new(steering.Fault)) {
 				return err
+			} else if err != nil {
+				return nft.Explain(err)
 			}
 		}
 		if k.idle {
@@ -96,6 +119,25 @@ func (k *kernel) Apply(t steering.Table) error {
 		}
 		return k.driver.Apply(t)
 	})
+}
+
+func (k *kernel) Inherits() (does bool) {
+	err := privilege.With(privilege.NetAdmin, func() error {
+		does = k.driver.Inherits()
+		return nil
+	})
+	return does && err == nil
+}
+
+func (k *kernel) Probe(t steering.Table) (steering.Outcome, error) { return asAdmin(k.driver.Probe, t) }
+
+// asAdmin calls a function with the capability NET_ADMIN.
+func asAdmin[T any](f func(steering.Table) (T, error), t steering.Table) (result T, err error) {
+	err = privilege.With(privilege.NetAdmin, func() error {
+		result, err = f(t)
+		return err
+	})
+	return result, err
 }
 
 func (k *kernel) Remove() error {
@@ -113,28 +155,14 @@ func (k *kernel) Unanswered(t steering.Table) error {
 	return privilege.With(privilege.NetAdmin, func() error { return k.unanswered.Forget(t) })
 }
 
-func (k *kernel) Connections(t steering.Table) (n int, err error) {
-	err = privilege.With(privilege.NetAdmin, func() error {
-		n, err = conntrack.Connections(t)
-		return err
-	})
-	return n, err
+func (k *kernel) Connections(t steering.Table) (int, error) { return asAdmin(conntrack.Connections, t) }
+
+func (k *kernel) Lingering(t steering.Table) (network.AddressFilter, error) {
+	return asAdmin(conntrack.Lingering, t)
 }
 
-func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {
-	err = privilege.With(privilege.NetAdmin, func() error {
-		f, err = conntrack.Lingering(t)
-		return err
-	})
-	return f, err
-}
-
-func (k *kernel) PortUse(t steering.Table) (p steering.PortUse, err error) {
-	err = privilege.With(privilege.NetAdmin, func() error {
-		p, err = conntrack.PortUse(t)
-		return err
-	})
-	return p, err
+func (k *kernel) PortUse(t steering.Table) (steering.PortUse, error) {
+	return asAdmin(conntrack.PortUse, t)
 }
 
 func (k *kernel) Packets() (p steering.Packets, err error) {

@@ -12,6 +12,7 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +kubebuilder:printcolumn:name="Majority",type=boolean,JSONPath=`.status.gossip.majority`
 // +kubebuilder:printcolumn:name="Draining",type=boolean,JSONPath=`.status.draining`
 // +kubebuilder:printcolumn:name="Service path",type=string,JSONPath=`.status.conditions[?(@.type=="ServicePathHealthy")].status`
+// +kubebuilder:printcolumn:name="Steering",type=string,priority=1,JSONPath=`.status.features.steering.state`
 // +kubebuilder:printcolumn:name="BGP",type=string,JSONPath=`.status.sessions[*].state`
 // +kubebuilder:printcolumn:name="Version",type=string,JSONPath=`.status.version`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
@@ -40,9 +41,11 @@ const (
 	SpeakerGossipTruncated = "GossipTruncated"
 	// SpeakerLinkSilent: no neighbor answers on some interfaces. Omitted otherwise.
 	SpeakerLinkSilent = "LinkSilent"
-	// SpeakerNotSteering: an advertisement has all nodes serve its addresses, but this node cannot take part, or its firewall drops packets for other
-	// nodes. Omitted otherwise.
+	// SpeakerNotSteering: the node serves only what reaches it, although an advertisement has all nodes serve its addresses, or
+	// because steering has failed on it. Omitted otherwise.
 	SpeakerNotSteering = "NotSteering"
+	// SpeakerReturnPathLost: answers follow the node's routes, because the return path has failed on it. Omitted otherwise.
+	SpeakerReturnPathLost = "ReturnPathLost"
 	// SpeakerConntrackFull: the node's kernel drops new connections, because its connection tracking table is full. Omitted otherwise.
 	SpeakerConntrackFull = "ConntrackFull"
 	// SpeakerNoReturnRoute: distant clients of some addresses get no replies. Omitted otherwise.
@@ -70,8 +73,10 @@ type SpeakerStatus struct {
 	// while they are true. "ReversePathFiltered": the node's kernel drops packets of some clients. "PrefixLimitNear":
 	// routers send so many prefixes that their sessions may be closed. "UDPBlocked": a firewall between nodes drops
 	// UDP. "GossipTruncated": the node has too many networks to report all of them to the other speakers. "LinkSilent":
-	// no neighbor answers on some interfaces. "NotSteering": an advertisement has distribution AllNodes, but this node
-	// cannot take part, or its firewall drops packets for other nodes. "ConntrackFull": the node's kernel drops new connections, because its connection tracking table
+	// no neighbor answers on some interfaces. "NotSteering": the node serves only what reaches it, although an
+	// advertisement has distribution AllNodes, or because steering has failed on it. "ReturnPathLost": answers follow
+	// the node's routes, because the return path has failed on it. Both have the reasons of status.features.
+	// "ConntrackFull": the node's kernel drops new connections, because its connection tracking table
 	// is full. "NoReturnRoute": the node has no default route, so distant clients of some addresses get no replies.
 	// "EgressPortsFull": pods can soon open no more connections to a destination with the address of their Service.
 	// "DetectionTooFast": running nodes are declared dead again and again, so addresses move needlessly.
@@ -161,6 +166,19 @@ type SpeakerStatus struct {
 	//
 	// +optional
 	ReturnPath *ReturnPathStatus `json:"returnPath,omitempty"`
+
+	// features says what the steering container does on the node. Speakers of earlier versions omit it.
+	//
+	// +optional
+	Features *Features `json:"features,omitempty"`
+
+	// impaired lists the IP families for which the node gets no new connections while another node can serve them.
+	// The conditions say why. Reported only with the steering container, because otherwise connections break when
+	// addresses move.
+	//
+	// +listType=set
+	// +optional
+	Impaired []IPFamily `json:"impaired,omitempty"`
 }
 
 // ReturnPathStatus says by which way answers to clients in other networks leave a node.

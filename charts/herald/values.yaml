@@ -38,6 +38,8 @@ bgp:
 steering:
   # Distribute the connections to addresses to all nodes, where advertisements have `distribution: AllNodes`, and keep connections when addresses move. This adds a container with the capability NET_ADMIN to the speakers.
   enabled: false
+  # Port of the container's liveness probe, on the loopback interface of the nodes.
+  healthPort: 7482
   # Resource requests and limits of the container.
   resources:
     requests: {cpu: 10m, memory: 32Mi}

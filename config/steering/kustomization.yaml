@@ -23,6 +23,13 @@ patches:
         image: localhost/herald-speaker:dev
         imagePullPolicy: IfNotPresent
         args: [steer]
+        env: [{name: HERALD_HEALTH_BIND, value: "127.0.0.1:7482"}]
+        # A container that hangs is restarted within 20 s, before its addresses move.
+        livenessProbe:
+          httpGet: {host: 127.0.0.1, port: 7482, path: /healthz}
+          periodSeconds: 5
+          timeoutSeconds: 3
+          terminationGracePeriodSeconds: 1
         volumeMounts:
         - {name: steering, mountPath: /run/herald}
         # In place of the pod's token for the API server, which this container does not need.

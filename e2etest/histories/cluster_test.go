@@ -81,7 +81,10 @@ type loadBalancer struct {
 }
 
 func startCluster(t *testing.T, root string, h plan.History) *cluster {
-	own := install.Own(t, root, "history", lab.Options{Light: true, Nodes: len(h.Cluster.Nodes), Gateway: h.Cluster.TwoNetworks, Out: io.Discard})
+	own := install.Own(t, root, "history", lab.Options{
+		Light: true, Nodes: len(h.Cluster.Nodes), Gateway: h.Cluster.TwoNetworks, Out: io.Discard,
+		Liveness: []string{string(plan.Steering)}, // its restart is what ends the harm of outdated rules
+	})
 	c := &cluster{T: t, Cluster: h.Cluster, root: root, lab: own.Lab, kube: own.Kube}
 	t.Cleanup(c.logIfFailed)
 	c.prepareNetwork()

@@ -20,22 +20,6 @@ type knownFault struct {
 // knownFaults is the table of expected failures. When you have fixed a fault, its seed fails until you delete its row. A violation
 // counts for the first row that explains it.
 var knownFaults = []knownFault{
-	{"F", "the return path relays packets for the node itself: storms and false alarms", 6,
-		func(v violation, _ plan.Step, c plan.Cluster) bool {
-			return c.TwoNetworks && (v.is(noisy, falseAlarm) || v.is(unreported) && v.service == plan.Service{})
-		}},
-	{"L", "a node that has lost only the clients' network is still asked: its connections hang", 5,
-		func(v violation, step plan.Step, c plan.Cluster) bool {
-			return c.TwoNetworks && step.After.Has(plan.PullCable) && v.is(hangs)
-		}},
-	{"G", "a container that hangs counts as working", 11,
-		func(v violation, step plan.Step, _ plan.Cluster) bool {
-			return step.Before.Frozen(plan.Steering) && v.is(hangs, reset, notServed, falseAlarm, unreported)
-		}},
-	{"N", "the return path sends answers to a node that has lost its rules, whose kernel then tracks the connection backwards", 0,
-		func(v violation, step plan.Step, c plan.Cluster) bool {
-			return c.TwoNetworks && step.Kind == plan.RemoveContainer && v.is(hangs)
-		}},
 	{"O", "a node that serves again after a fault has old entries, and the kernel takes a new connection from the same port for one", 0,
 		func(v violation, step plan.Step, _ plan.Cluster) bool {
 			return v.reusedPort && v.service.AllNodes && step.Ends && !step.Planned() && v.is(hangs, reset)

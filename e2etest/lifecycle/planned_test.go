@@ -66,6 +66,32 @@ func TestSteeringRestsWithoutKubeProxy(t *testing.T) {
 	s.say("%s%v", out, err)
 }
 
+// The kubelet restarts the container before its rules expire, and before addresses move.
+func TestSteeringContainerThatHangsIsRestarted(t *testing.T) {
+	if options.Network == lab.Cilium {
+		t.Skip("needs kube-proxy, which Cilium replaces on this cluster")
+	}
+	s := begin(t)
+	clients := s.holdWith(steeringManifest(), "dev")
+	if err := cluster.Freeze(t.Context(), "n1/steering"); err != nil {
+		t.Fatal(err)
+	}
+	frozen := time.Now()
+	s.wait(func(ctx context.Context) error {
+		out, err := cluster.Kubectl(ctx, "get", "pods", "--namespace", install.Namespace, "--field-selector", "spec.nodeName=n1",
+			"--output", `jsonpath={.items[*].status.containerStatuses[?(@.name=="steering")].restartCount}`)
+		if err == nil && string(out) != "1" {
+			err = fmt.Errorf("the container was restarted %s times, want once", out)
+		}
+		return err
+	})
+	took := time.Since(frozen).Round(time.Second)
+	if s.say("the container was restarted after %v", took); took > 30*time.Second {
+		t.Errorf("the container was restarted after %v, when addresses have begun to move", took)
+	}
+	s.survived("the restart", clients)
+}
+
 // clients hold connections to a Service that is announced by ARP and NDP, and to one that is announced by BGP.
 type clients struct {
 	lan  []netip.Addr

@@ -28,6 +28,7 @@ func (unsteered) Apply(steering.Table) error              { return errors.New("n
 func (unsteered) Return(steering.Table) ([]string, error) { return nil, nil }
 func (unsteered) Flushed() bool                           { return false }
 func (unsteered) Steers() bool                            { return true }
+func (unsteered) Inherits() bool                          { return false }
 
 func TestConnectionsReachAReadyAPIServer(t *testing.T) {
 	n := newNetwork(t)

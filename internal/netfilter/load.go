@@ -92,8 +92,11 @@ func (c *compiler) loadInto(register uint32, expression ruleset.Expression) (tak
 }
 
 func (c *compiler) read(register uint32, f *ruleset.Field) {
-	const present = 1 // NFT_EXTHDR_F_PRESENT
+	const present = 1        // NFT_EXTHDR_F_PRESENT
+	const maxSegmentSize = 2 // RFC 9293, section 3.2
 	switch f.Source {
+	case ruleset.TCPOption:
+		c.emit(&expr.Exthdr{Op: expr.ExthdrOpTcpopt, DestRegister: register, Type: maxSegmentSize, Offset: f.Key, Len: f.Type.Size})
 	case ruleset.FragmentHeader:
 		c.emit(&expr.Exthdr{Op: expr.ExthdrOpIpv6, DestRegister: register, Type: unix.IPPROTO_FRAGMENT, Offset: f.Key, Len: f.Type.Size})
 	case ruleset.FragmentPresence:

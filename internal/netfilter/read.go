@@ -32,10 +32,21 @@ func has(kind int, t ruleset.Table, encode func(*attributes)) (bool, error) {
 }
 
 // Packets returns the packets of each counter in the kernel's table.
-func Packets(t ruleset.Table) (map[string]uint64, error) {
+func Packets(t ruleset.Table) (map[string]uint64, error) { return packets(t, netlink.Dump, nil) }
+
+// Counter returns the packets of one counter in the kernel's table.
+func Counter(t ruleset.Table, name string) (uint64, error) {
+	one, err := packets(t, 0, func(a *attributes) {
+		a.String(unix.NFTA_OBJ_NAME, name)
+		a.Uint32(unix.NFTA_OBJ_TYPE, objectCounter)
+	})
+	return one[name], err
+}
+
+func packets(t ruleset.Table, flags netlink.HeaderFlags, encode func(*attributes)) (map[string]uint64, error) {
 	c := &conn{}
 	defer c.close()
-	counters, err := c.get(unix.NFT_MSG_GETOBJ, netlink.Dump, t, nil)
+	counters, err := c.get(unix.NFT_MSG_GETOBJ, flags, t, encode)
 	out := make(map[string]uint64, len(counters))
 	for _, counter := range counters {
 		data, malformed := parseAnswer(counter[unix.NFTA_OBJ_DATA])

@@ -1,6 +1,7 @@
 package netmon
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -28,20 +29,38 @@ type Interface struct {
 // ErrInterrupted means that interfaces or addresses changed while they were listed.
 var ErrInterrupted = netlink.ErrDumpInterrupted
 
-// listTries is how often a list is read if it changes meanwhile, as it does while pods are started.
-const listTries = 5
-
-// Interfaces returns all interfaces, sorted by index.
-func Interfaces() (all []Interface, err error) {
-	for range listTries {
-		if all, err = listInterfaces(); err == nil {
-			return all, nil
+// Named returns the interfaces with these names that exist, each once and sorted by index. It does not list all interfaces, which
+// takes long on a node with many pods, and fails while these are started.
+func Named(names []string) (out []Interface, err error) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		link, err := netlink.LinkByName(name)
+		master := ""
+		if err == nil && link.Attrs().MasterIndex != 0 {
+			master, err = kindOf(link.Attrs().MasterIndex)
+		}
+		switch {
+		case errors.As(err, new(netlink.LinkNotFoundError)):
+		case err != nil:
+			return nil, fmt.Errorf("look up interface %s: %w", name, err)
+		default:
+			out = append(out, interfaceOf(link.Attrs(), master))
 		}
 	}
-	return nil, fmt.Errorf("list interfaces: %w", err)
+	slices.SortFunc(out, byIndex)
+	return out, nil
 }
 
-// listInterfaces makes one attempt to list all interfaces, sorted by index.
+func kindOf(index int) (string, error) {
+	link, err := netlink.LinkByIndex(index)
+	if err != nil {
+		return "", err
+	}
+	return link.Type(), nil
+}
+
+func byIndex(x, y Interface) int { return x.Index - y.Index }
+
+// listInterfaces lists all interfaces, sorted by index.
 func listInterfaces() ([]Interface, error) {
 	links, err := netlink.LinkList()
 	if err != nil {
@@ -55,7 +74,7 @@ func listInterfaces() ([]Interface, error) {
 	for i, l := range links {
 		out[i] = interfaceOf(l.Attrs(), kinds[l.Attrs().MasterIndex])
 	}
-	slices.SortFunc(out, func(x, y Interface) int { return x.Index - y.Index })
+	slices.SortFunc(out, byIndex)
 	return out, nil
 }
 

@@ -20,7 +20,7 @@ func TestInterfaceIsAPortWhileItIsInABridge(t *testing.T) {
 	check(t, netlink.LinkSetMTU(lan, 1400))
 	expect := func(what, want string) {
 		t.Helper()
-		all, err := Interfaces()
+		all, err := Named([]string{"lan0", "gone0", bridge.Attrs().Name})
 		check(t, err)
 		var ports []string
 		for _, i := range all {

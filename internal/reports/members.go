@@ -25,8 +25,12 @@ func (r Speakers) Members(all []*v1beta1.Speaker) (out []network.Member) {
 		}
 		hasSession := slices.ContainsFunc(sp.Status.Sessions, func(s v1beta1.BGPSession) bool { return s.State == SessionEstablished })
 		m := network.Member{Node: sp.Name, Version: sp.Status.Version, Away: r.States[sp.Name] == Away, Health: network.Health{
-			Draining:        sp.Status.Draining,
-			Steers:          !is(v1beta1.SpeakerNotSteering, metav1.ConditionTrue),
+			Draining: sp.Status.Draining,
+			Steers:   steers(sp),
+			Outdated: sp.Status.Features != nil && sp.Status.Features.Outdated,
+			Impaired: network.Families{
+				IPv4: slices.Contains(sp.Status.Impaired, v1beta1.IPv4), IPv6: slices.Contains(sp.Status.Impaired, v1beta1.IPv6),
+			},
 			ServicePathDown: is(v1beta1.SpeakerServicePathHealthy, metav1.ConditionFalse),
 			ServicePathSilent: slices.ContainsFunc(sp.Status.Conditions, func(c metav1.Condition) bool {
 				return c.Type == v1beta1.SpeakerServicePathHealthy && c.Reason == v1beta1.ReasonNoAnswer
@@ -45,4 +49,12 @@ func (r Speakers) Members(all []*v1beta1.Speaker) (out []network.Member) {
 		out = append(out, m)
 	}
 	return out
+}
+
+// steers reports whether a node steers. Speakers of earlier versions only say if it does not.
+func steers(sp *v1beta1.Speaker) bool {
+	if f := sp.Status.Features; f != nil {
+		return f.Steering.State == v1beta1.FeatureActive
+	}
+	return !meta.IsStatusConditionTrue(sp.Status.Conditions, v1beta1.SpeakerNotSteering)
 }

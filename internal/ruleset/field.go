@@ -33,6 +33,7 @@ const (
 	LinkHeader Source = iota
 	NetworkHeader
 	TransportHeader
+	TCPOption        // the maximum segment size
 	FragmentHeader   // of IPv6
 	FragmentPresence // whether there is a FragmentHeader
 	Meta
@@ -98,6 +99,7 @@ var (
 
 	RawDestinationMAC = raw(LinkHeader, 0, 6)
 	RawSourceMAC      = raw(LinkHeader, 6, 6)
+	RawMACs           = raw(LinkHeader, 0, 12) // nft joins comparisons of adjacent fields when it loads them
 	RawEtherType      = raw(LinkHeader, 12, 2)
 )
 
@@ -118,6 +120,7 @@ var (
 
 // The IPv4 header (RFC 791, section 3.1).
 var (
+	IPLength      = &Field{Name: "ip length", Type: integer(2), Source: NetworkHeader, Key: 2, Needs: isIPv4}
 	IPID          = &Field{Name: "ip id", Type: integer(2), Source: NetworkHeader, Key: 4, Needs: isIPv4, Header: 12, Position: 6}
 	IPFragment    = &Field{Name: "ip frag-off", Type: integer(2), Source: NetworkHeader, Key: 6, Needs: isIPv4}
 	IPTTL         = &Field{Name: "ip ttl", Type: integer(1), Source: NetworkHeader, Key: 8, Needs: isIPv4, Checksum: 10}
@@ -130,9 +133,10 @@ var (
 
 // The IPv6 header and its fragment header (RFC 8200, sections 3 and 4.5).
 var (
-	IP6HopLimit    = &Field{Name: "ip6 hoplimit", Type: integer(1), Source: NetworkHeader, Key: 7, Needs: isIPv6}
-	IP6Source      = &Field{Name: "ip6 saddr", Type: ipv6Address, Source: NetworkHeader, Key: 8, Needs: isIPv6, Header: 13, Position: 8}
-	IP6Destination = &Field{Name: "ip6 daddr", Type: ipv6Address, Source: NetworkHeader, Key: 24, Needs: isIPv6, Header: 13, Position: 9}
+	IP6PayloadLength = &Field{Name: "ip6 length", Type: integer(2), Source: NetworkHeader, Key: 4, Needs: isIPv6}
+	IP6HopLimit      = &Field{Name: "ip6 hoplimit", Type: integer(1), Source: NetworkHeader, Key: 7, Needs: isIPv6}
+	IP6Source        = &Field{Name: "ip6 saddr", Type: ipv6Address, Source: NetworkHeader, Key: 8, Needs: isIPv6, Header: 13, Position: 8}
+	IP6Destination   = &Field{Name: "ip6 daddr", Type: ipv6Address, Source: NetworkHeader, Key: 24, Needs: isIPv6, Header: 13, Position: 9}
 
 	// The second halves of the addresses, for keys that must be short (see Remember).
 	IP6SourceSuffix, IP6DestinationSuffix = raw(NetworkHeader, 16, 8, isIPv6...), raw(NetworkHeader, 32, 8, isIPv6...)
@@ -153,6 +157,7 @@ var (
 	TCPSourcePort       = &Field{Name: "tcp sport", Type: port, Source: TransportHeader, Key: 0, Needs: isTCP, Header: 8, Position: 1}
 	TCPDestinationPort  = &Field{Name: "tcp dport", Type: port, Source: TransportHeader, Key: 2, Needs: isTCP}
 	TCPFlags            = &Field{Name: "tcp flags", Type: integer(1), Source: TransportHeader, Key: 13, Needs: isTCP}
+	TCPSegmentSize      = &Field{Name: "tcp option maxseg size", Type: integer(2), Source: TCPOption, Key: 2}
 	UDPSourcePort       = &Field{Name: "udp sport", Type: port, Source: TransportHeader, Key: 0, Needs: isUDP}
 	UDPDestinationPort  = &Field{Name: "udp dport", Type: port, Source: TransportHeader, Key: 2, Needs: isUDP}
 	SCTPDestinationPort = &Field{Name: "sctp dport", Type: port, Source: TransportHeader, Key: 2, Needs: isSCTP}

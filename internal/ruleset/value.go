@@ -3,6 +3,7 @@ package ruleset
 import (
 	"encoding/binary"
 	"fmt"
+	"math/big"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -71,14 +72,8 @@ func MAC(mac [6]byte) Value {
 	return Value{strings.ReplaceAll(fmt.Sprintf("% x", mac), " ", ":"), string(mac[:])}
 }
 
-// Raw returns up to eight bytes for a field without a name, which nft prints as a hexadecimal number.
-func Raw(b ...byte) Value {
-	var n uint64
-	for _, digit := range b {
-		n = n<<8 | uint64(digit)
-	}
-	return Value{fmt.Sprintf("%#x", n), string(b)}
-}
+// Raw returns the bytes of a field without a name, which nft prints as a hexadecimal number.
+func Raw(b ...byte) Value { return Value{fmt.Sprintf("%#x", new(big.Int).SetBytes(b)), string(b)} }
 
 // Class returns the priority of a packet. nft prints it as a traffic class.
 func Class(priority uint32) Value {

@@ -2,6 +2,7 @@ package speaker
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,17 +15,38 @@ import (
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/layer2"
+	"heraldlb.io/herald/internal/network"
 )
 
-// dropsInterval is how often the loop checks whether the kernel drops packets of clients. The kernel sends no notification of it.
-const dropsInterval = 10 * time.Second
+const (
+	// dropsInterval is how often the loop checks whether the kernel drops packets of clients. The kernel sends no notification of it.
+	dropsInterval = 10 * time.Second
+	// steeredDropsInterval is the same on a node that steers, where the result moves connections. It is less than
+	// cluster.CommonFault, so that a fault of all nodes moves no address.
+	steeredDropsInterval = 2 * time.Second
+	// emptyingTime is how long a node gets no new connections after its table was full. They would fill it again at once.
+	emptyingTime = 30 * time.Second
+)
+
+func (r *reportPart) dropsInterval() time.Duration {
+	if r.loop.steering.status().Steers() && len(r.loop.state.Holders) > 0 {
+		return steeredDropsInterval
+	}
+	return dropsInterval
+}
+
+// dropped returns the families of which the kernel drops packets of some clients, or their replies.
+func (r *reportPart) dropped() network.Families {
+	full := r.checked.Sub(r.wasFull) < emptyingTime && !r.wasFull.IsZero()
+	return network.Families{IPv4: full || r.v4.lacks.IsValid() || len(r.filtered) > 0, IPv6: full || r.v6.lacks.IsValid()}
+}
 
 // updateDrops checks whether the kernel drops packets of clients, because of its reverse path filters or because its connection tracking
 // table is full.
 func (r *reportPart) updateDrops() {
 	r.full = 0
 	if limit, full := r.tableFull(); full {
-		r.full = limit
+		r.full, r.wasFull = limit, r.checked
 	}
 	r.updateRoutes()
 	filtered, err := r.loop.layer2.driver.FilteredInterfaces(r.bringsClients)
@@ -38,11 +60,12 @@ func (r *reportPart) updateDrops() {
 // routing is what this node knows of its routes to distant hosts of an address family.
 type routing struct {
 	had   bool
-	lacks netip.Addr // an address that this node announces although distant clients get no replies; the zero Addr if there is none
+	lacks netip.Addr // an address that this node announces or serves although distant clients get no replies; the zero Addr if there is none
 }
 
 // updateRoutes looks for addresses whose distant clients get no replies. Networks without a way out have none, so it only counts if this node had a
-// route before or has one for the other family, and if the address is not a private one.
+// route before or has one for the other family. Private addresses count only if a node that steers has lost its route: it then leaves
+// them to others, which breaks nothing.
 func (r *reportPart) updateRoutes() {
 	uplinks4, uplinks6 := r.uplinks(true), r.uplinks(false)
 	four, six := len(uplinks4) > 0, len(uplinks6) > 0
@@ -53,12 +76,22 @@ func (r *reportPart) updateRoutes() {
 		*routing
 		v4, has, other bool
 	}{{&r.v4, true, four, six}, {&r.v6, false, six, four}} {
+		before := f.lacks
 		f.had, f.lacks = f.had || f.has, netip.Addr{}
 		if f.has || !f.had && !f.other {
 			continue
 		}
-		for addr := range r.loop.leadToPods() {
-			if addr.Is4() == f.v4 && !addr.IsPrivate() && (!f.lacks.IsValid() || addr.Less(f.lacks)) {
+		steers := r.loop.steering.status().Verdict.Works
+		addresses := slices.Collect(maps.Keys(r.loop.leadToPods()))
+		if steers {
+			addresses = slices.AppendSeq(addresses, maps.Keys(r.loop.steering.served))
+			if len(r.loop.state.Holders[before]) > 0 { // it has left this one to others, and must not take it back
+				addresses = append(addresses, before)
+			}
+		}
+		for _, addr := range addresses {
+			counts := addr.Is4() == f.v4 && (!addr.IsPrivate() || steers && f.had)
+			if counts && (!f.lacks.IsValid() || addr.Less(f.lacks)) {
 				f.lacks = addr
 			}
 		}

@@ -62,6 +62,50 @@ func TestAFullTableOfConnectionsIsReported(t *testing.T) {
 	})
 }
 
+// Without steering, a move would break the connections that still work.
+func TestNodeThatDropsPacketsLeavesNewConnectionsToOthers(t *testing.T) {
+	for _, steered := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var lost atomic.Bool // the default route of IPv4
+			d := newDrops(t, func(l *Loop) {
+				l.report.uplinks = func(v4 bool) []string { return map[bool][]string{true: {"eth0"}}[v4 && !lost.Load()] }
+				if steered {
+					l.SteerBy(&fakeSteering{status: steers})
+				}
+			})
+			for i := range 8 { // n1 owns some of them
+				d.serve(fmt.Sprint("web", i), anywhere(fmt.Sprint("192.0.2.10", i)))
+			}
+			for _, step := range []struct {
+				story      string
+				full, lost bool
+				after      time.Duration
+				want       string
+			}{
+				{"all is well", false, false, time.Minute, "[]"},
+				{"the table is full", true, false, cluster.CommonFault, "[IPv4 IPv6]"},
+				{"it has room again", false, false, emptyingTime / 2, "[IPv4 IPv6]"},
+				{"and stays so", false, false, emptyingTime, "[]"},
+				{"the route is lost", false, true, cluster.CommonFault, "[IPv4]"},
+				{"it is back", false, false, cluster.CommonFault, "[]"},
+			} {
+				d.full.Store(step.full)
+				lost.Store(step.lost)
+				time.Sleep(step.after)
+				synctest.Wait()
+				if !steered {
+					step.want = "[]"
+				}
+				d.shown.mu.Lock()
+				if got := fmt.Sprint(d.shown.status.Impaired); got != step.want {
+					t.Errorf("the node steers: %t. %s: it is impaired for %s, want %s", steered, step.story, got, step.want)
+				}
+				d.shown.mu.Unlock()
+			}
+		})
+	}
+}
+
 // Linux ignores router advertisements as soon as Kubernetes lets it forward packets.
 func TestLostDefaultRouteIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/internal/gossip"
+	"heraldlb.io/herald/internal/network"
 )
 
 // provingTime is how long other nodes have to reach a Service through a node that has just started. Cilium needs up to a minute until it serves.
@@ -49,15 +50,32 @@ func (l *Loop) publishHealth() {
 	l.started = true
 	l.layer2.updateHeld(time.Now())
 	// Others may read later in the API that the node is to be drained.
-	l.setHealth(gossip.Health{Draining: l.draining || self.Draining, ServicePathDown: l.steering.driver != nil && l.steering.driver.Flushed() || !l.proven(time.Now()),
-		Interfaces: l.links.interfaces, Held: l.layer2.heldByOthers()})
+	l.setHealth(gossip.Health{
+		Draining: l.draining || self.Draining, ServicePathDown: l.steering.status().Flushed || !l.proven(time.Now()),
+		Interfaces: l.links.interfaces, Held: l.layer2.heldByOthers(),
+	})
 }
 
 // completed returns a health with what the parts of the loop contribute.
 func (l *Loop) completed(h gossip.Health) gossip.Health {
 	h.Unheard, h.Reached = l.bgp.unheard(), l.reach.served
 	l.steering.describe(&h)
+	h.Impaired = l.impaired()
 	return h
+}
+
+// impaired returns the families for which other nodes are to get the new connections. What the kernel drops counts only while this
+// node steers. Otherwise, a move would break the connections that still work.
+func (l *Loop) impaired() (f network.Families) {
+	status := l.steering.status()
+	needsRules := l.steering.relays || len(l.report.ways) > 1 && !status.Returned.Fault.Exists()
+	switch {
+	case status.Outdated && needsRules || l.steering.hasLostReturnPath():
+		return network.Families{IPv4: true, IPv6: true}
+	case status.Verdict.Works:
+		return l.report.dropped()
+	}
+	return f
 }
 
 func (l *Loop) setHealth(h gossip.Health) {

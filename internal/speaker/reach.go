@@ -226,7 +226,9 @@ func (r *reachPart) attempts(addr netip.Addr, wish map[reach.Key]reach.Attempt) 
 	if d := r.owner.Decision(addr); d.Owner != "" {
 		if p, known := r.paths[d.Owner]; known && (p.witness || request != "") {
 			served, _ := r.state.Divide(d.Owner, addr, r.state.Holders[addr])
-			add(p.own, reach.Attempt{Via: p.owner, Request: request}, served)
+			// Steering is known to work only on links on which clients' packets arrive.
+			steered := r.state.AllNodes(addr) && r.state.Members[d.Owner].Health.Steers && r.announcesOn(p.own)
+			add(p.own, reach.Attempt{Via: p.owner, Request: request, Steered: steered}, served)
 		}
 		return
 	}

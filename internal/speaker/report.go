@@ -36,6 +36,7 @@ type reportPart struct {
 	kernel    []layer2.KernelAddress // addresses of Services for which the kernel answers by itself
 	filtered  []layer2.Filtered      // interfaces on which the kernel drops packets of clients
 	full      int                    // the size of the kernel's connection tracking table if it is full, else 0
+	wasFull   time.Time              // when it was last found full
 	checked   time.Time              // when filtered and full were last updated
 	tableFull func() (limit int, full bool)
 	uplinks   func(v4 bool) []string // see netmon.Uplinks
@@ -44,7 +45,8 @@ type reportPart struct {
 }
 
 func newReport(l *Loop, answers func(time.Duration, ...netip.AddrPort) bool) *reportPart {
-	return &reportPart{loop: l, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{}, tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks,
+	return &reportPart{loop: l, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{},
+		tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks,
 		others: others{probes: nodeProbes{answers: answers, changed: make(chan struct{}, 1), nodes: map[string]*nodeProbe{}}}}
 }
 
@@ -59,7 +61,7 @@ func (r *reportPart) update(c *changes) time.Time {
 	if c.links || len(c.Services) > 0 {
 		r.updateKernelAddresses()
 	}
-	if c.now.Sub(r.checked) >= dropsInterval {
+	if c.now.Sub(r.checked) >= r.dropsInterval() {
 		r.checked = c.now
 		r.updateDrops()
 	}
@@ -70,7 +72,7 @@ func (r *reportPart) update(c *changes) time.Time {
 	}
 	r.updateStatus()
 	r.updateAnnouncements(c.announced)
-	return r.checked.Add(dropsInterval)
+	return r.checked.Add(r.dropsInterval())
 }
 
 func (r *reportPart) updateStatus() {

@@ -36,27 +36,28 @@ func (s *shared) entries() (names []string) {
 	return names
 }
 
+// returnFault returns why answers follow the routes of this node although it has several ways.
+func (r *reportPart) returnFault() steering.Fault {
+	status := r.loop.steering.status()
+	works := status.Phase != steering.Silent && len(status.Returned.Interfaces) > 0
+	switch {
+	case status.Returned.Fault.Exists():
+		return status.Returned.Fault
+	case works || len(r.ways) < 2 || status.Fault.Reason == v1beta1.ReasonDisabled:
+		return steering.Fault{}
+	}
+	return status.Fault
+}
+
 // returnStatus returns by which way answers leave; nil if there is only one.
 func (r *reportPart) returnStatus() *v1beta1.ReturnPathStatus {
-	s := r.loop.steering
-	returned := s.returned()
-	if returned == nil || len(returned.Interfaces) == 0 && returned.Problem == "" {
-		why := ""
-		switch {
-		case len(r.ways) < 2:
-		case s.driver == nil:
-			why = "the speaker's pod has no steering container"
-		case returned == nil:
-			why = "its steering container does not answer"
-		case s.ready() != nil:
-			why = s.ready().Error()
-		}
-		if why == "" {
-			return nil
-		}
-		returned = &steering.Returned{Problem: "the node has several networks, but " + why}
+	if fault := r.returnFault(); fault.Exists() {
+		return &v1beta1.ReturnPathStatus{Problem: cut("the node has several networks, but " + fault.Message)}
 	}
-	return &v1beta1.ReturnPathStatus{Interfaces: returned.Interfaces[:min(len(returned.Interfaces), mostInterfaces)], Problem: cut(returned.Problem)}
+	if interfaces := r.loop.steering.status().Returned.Interfaces; len(interfaces) > 0 {
+		return &v1beta1.ReturnPathStatus{Interfaces: interfaces[:min(len(interfaces), mostInterfaces)]}
+	}
+	return nil
 }
 
 // announcesOn reports whether this node may announce addresses on an interface by ARP or NDP.

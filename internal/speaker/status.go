@@ -30,7 +30,6 @@ const (
 	reasonFirewall   = "OnlyTCPWorks"
 	reasonAlarms     = "RunningNodesDeclaredDead"
 	reasonSilent     = "NoNeighborAnswers"
-	reasonNoFilter   = "PacketFilterNotChanged"
 	reasonNoRoute    = "NoDefaultRoute"
 	reasonNoRoom     = "TooManyConnections"
 	reasonNoPorts    = "TooManyConnectionsToOneServer"
@@ -57,6 +56,14 @@ func (r *reportPart) status() v1beta1.SpeakerStatus {
 		Sessions:    l.bgp.status(),
 		Egress:      l.steering.egressStatus(),
 		ReturnPath:  r.returnStatus(),
+		Features:    r.features(),
+	}
+	impaired := l.impaired()
+	if impaired.IPv4 {
+		s.Impaired = append(s.Impaired, v1beta1.IPv4)
+	}
+	if impaired.IPv6 {
+		s.Impaired = append(s.Impaired, v1beta1.IPv6)
 	}
 	for _, i := range l.links.interfaces[:min(len(l.links.interfaces), mostInterfaces)] {
 		one := v1beta1.SpeakerInterface{Name: i.Name, MAC: i.MAC.String(), ARP: i.ARP, NDP: i.NDP, Silent: i.Silent}
@@ -97,6 +104,7 @@ func (r *reportPart) conditions() []metav1.Condition {
 			truncated = truncatedHealth(l.links, l.health.Held, member.Health)
 		}
 	}
+	notSteering, noReturnPath := l.steering.notSteering(), l.steering.returnPathLost()
 	for _, fault := range []struct{ condition, reason, message string }{
 		{v1beta1.SpeakerGossipTruncated, reasonTooLarge, truncated},
 		{v1beta1.SpeakerUDPBlocked, reasonFirewall, blockedUDP(l.node, l.gossip.Port(), l.ring.UDPBlocked())},
@@ -106,7 +114,8 @@ func (r *reportPart) conditions() []metav1.Condition {
 		{v1beta1.SpeakerConntrackFull, reasonNoRoom, fullTable(r.full)},
 		{v1beta1.SpeakerNoReturnRoute, reasonNoRoute, missingRoutes(l.node, r.v4, r.v6)},
 		{v1beta1.SpeakerPrefixLimitNear, reasonCrowded, crowdedSessions(l.bgp.established())},
-		{v1beta1.SpeakerNotSteering, reasonNoFilter, l.steering.fault()},
+		{v1beta1.SpeakerNotSteering, notSteering.Reason, notSteering.Message},
+		{v1beta1.SpeakerReturnPathLost, noReturnPath.Reason, noReturnPath.Message},
 		{v1beta1.SpeakerEgressPortsFull, reasonNoPorts, l.steering.egressFault()},
 	} {
 		if fault.message != "" {

@@ -1,7 +1,6 @@
 package speaker
 
 import (
-	"errors"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -10,45 +9,64 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/serving"
+	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/steering"
 )
 
-// fakeSteering records the table once it is ready.
+// fakeSteering is a steering container.
 type fakeSteering struct {
-	notReady  error
-	lingering network.AddressFilter
-	portsFull string
-	blocked   string
-	returned  *steering.Returned
+	status steering.Status
+	table  steering.Table
 }
 
-func (s *fakeSteering) Steer(steering.Table)                {}
-func (s *fakeSteering) Ready() error                        { return s.notReady }
-func (s *fakeSteering) Count(bool)                          {}
-func (s *fakeSteering) Flushed() bool                       { return false }
-func (s *fakeSteering) Connections() (int, bool)            { return 0, true }
-func (s *fakeSteering) Lingering() network.AddressFilter    { return s.lingering }
-func (s *fakeSteering) PortsFull() string                   { return s.portsFull }
-func (s *fakeSteering) PortsElsewhere() *network.PortRanges { return &network.PortRanges{} }
-func (s *fakeSteering) Blocked() string                     { return s.blocked }
-func (s *fakeSteering) Returned() *steering.Returned        { return s.returned }
-func (s *fakeSteering) Changed() <-chan struct{}            { return nil }
+func (s *fakeSteering) Steer(t steering.Table)   { s.table = t }
+func (s *fakeSteering) Count(bool)               {}
+func (s *fakeSteering) Status() steering.Status  { return s.status }
+func (s *fakeSteering) Changed() <-chan struct{} { return nil }
+
+func because(reason string) steering.Fault {
+	return steering.Fault{Reason: reason, Message: "so it is"}
+}
+
+// What containers report.
+var (
+	works    = steering.Verdict{Works: true, Echoes: true}
+	starting = steering.Status{Verdict: steering.Verdict{Works: true}}
+	probing  = steering.Status{Phase: steering.Following}
+	steers   = steering.Status{Phase: steering.Following, Verdict: works, Counted: true, PortsElsewhere: &network.PortRanges{}}
+	silent   = steering.Status{Phase: steering.Silent, Verdict: works, Fault: because(v1beta1.ReasonContainerNotAnswering)}
+	refusing = steering.Status{Phase: steering.Refusing, Fault: because(v1beta1.ReasonNoKubeProxy)}
+	filtered = steering.Status{
+		Phase: steering.Following, Verdict: steering.Verdict{Fault: because(v1beta1.ReasonSourceFiltered), Echoes: true},
+	}
+)
+
+func with(s steering.Status, change func(*steering.Status)) steering.Status {
+	change(&s)
+	return s
+}
+
+func returning(s steering.Status, r steering.Returned) steering.Status {
+	s.Returned = r
+	return s
+}
 
 // Routers send a new node packets of connections that other nodes serve.
 func TestRoutesWaitUntilTheNodeSteers(t *testing.T) {
 	for _, comes := range []bool{true, false} {
 		routers := &fakeBGP{}
-		l, s := speakingLoop(t, routers, false), &fakeSteering{notReady: errors.New("not yet")}
+		l, s := speakingLoop(t, routers, false), &fakeSteering{status: starting}
 		l.SteerBy(s)
 		if wake := l.step(); len(routers.peers) > 0 || !wake.Before(time.Now().Add(steeringPatience)) {
 			t.Errorf("%v receive routes before the node steers; the next step is at %v", routers.peers, wake)
 		}
 		if comes {
-			l.started, s.notReady = true, nil
+			l.started, s.status = true, steers
 			if l.step(); len(routers.peers) > 0 || l.steering.holdBack.After(time.Now().Add(steering.Settling)) {
 				t.Errorf("%v receive routes before the node knows all others, which it does at %v", routers.peers, l.steering.holdBack)
 			}
@@ -62,18 +80,20 @@ func TestRoutesWaitUntilTheNodeSteers(t *testing.T) {
 
 func TestRollingUpdateWaitsForRoutes(t *testing.T) {
 	for _, c := range []struct {
-		story    string
-		notReady error
-		waits    bool
+		story  string
+		status steering.Status
+		waits  bool
 	}{
-		{"the container has not answered yet", errors.New("it is starting"), true},
-		{"the node has just begun to steer", nil, true},
-		{"eBPF replaces kube-proxy", errors.ErrUnsupported, false},
+		{"the container has not answered yet", starting, true},
+		{"the probes are not back yet", probing, true},
+		{"the network drops them", filtered, false},
+		{"the node has just begun to steer", steers, true},
+		{"eBPF replaces kube-proxy", refusing, false},
 	} {
 		routers := &fakeBGP{}
 		l := speakingLoop(t, routers, false)
 		l.ring.(*fakeRing).ready = nil
-		l.SteerBy(&fakeSteering{notReady: c.notReady})
+		l.SteerBy(&fakeSteering{status: c.status})
 		if l.step(); (l.Ready() != nil) != c.waits || (len(routers.peers) == 0) != c.waits {
 			t.Errorf("%s: %v receive routes, and the speaker is not ready because of: %v", c.story, routers.peers, l.Ready())
 		}
@@ -89,28 +109,87 @@ func TestLingeringConnectionsAreReportedInTheRing(t *testing.T) {
 	l.SteerBy(s)
 	l.started = true
 	l.step()
-	s.lingering.Add(netip.MustParseAddr("192.0.2.100"))
-	if l.step(); l.health.Lingering != s.lingering {
-		t.Errorf("the node reports %x, want %x", l.health.Lingering, s.lingering)
+	s.status.Lingering.Add(netip.MustParseAddr("192.0.2.100"))
+	if l.step(); l.health.Lingering != s.status.Lingering {
+		t.Errorf("the node reports %x, want %x", l.health.Lingering, s.status.Lingering)
 	}
 }
 
-func TestNodeReportsWhatItDoesNotSteer(t *testing.T) {
-	for want, driver := range map[string]*fakeSteering{
-		"drops packets to 192.0.2.100 on the loopback interface":              {blocked: "192.0.2.100"},
-		"follow the routes of this node, and firewalls may drop them: no fwd": {returned: &steering.Returned{Problem: "no fwd"}},
+// Other nodes learn it by gossip, and heraldctl from the Speaker.
+func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
+	noHook := steering.Returned{Fault: because(v1beta1.ReasonKernelOptionMissing)}
+	twoWays := steering.Returned{Interfaces: []string{"eth0", "eth1"}}
+	both := network.Families{IPv4: true, IPv6: true}
+	for _, c := range []struct {
+		story     string
+		statuses  []steering.Status // one after the other; none without a container
+		allNodes  bool
+		ways      []string
+		state     v1beta1.FeatureState
+		condition string // type and reason
+		health    network.Health
+	}{
+		{story: "there is no container", state: v1beta1.FeatureOff},
+		{story: "it is needed", allNodes: true, state: v1beta1.FeatureOff, condition: "NotSteering NoContainer"},
+		{story: "it starts, and the earlier rules are still there", statuses: []steering.Status{starting}, allNodes: true,
+			state: v1beta1.FeatureStarting, health: network.Health{Rules: network.AnsweringRules}},
+		{story: "it waits for its probes", statuses: []steering.Status{probing}, allNodes: true, state: v1beta1.FeatureStarting},
+		{story: "it steers", statuses: []steering.Status{steers},
+			state: v1beta1.FeatureActive, health: network.Health{Steers: true, Echoes: true, Rules: network.AnsweringRules}},
+		{story: "eBPF replaces kube-proxy", statuses: []steering.Status{refusing}, state: v1beta1.FeatureUnavailable},
+		{story: "and all nodes are to serve", statuses: []steering.Status{refusing}, allNodes: true,
+			state: v1beta1.FeatureUnavailable, condition: "NotSteering NoKubeProxy"},
+		{story: "the network filters sources", statuses: []steering.Status{filtered}, state: v1beta1.FeatureUnavailable,
+			condition: "NotSteering SourceFiltered", health: network.Health{SteppedBack: true, Echoes: true}},
+		{story: "it hangs", statuses: []steering.Status{silent}, state: v1beta1.FeatureUnavailable,
+			condition: "NotSteering ContainerNotAnswering", health: network.Health{Rules: network.AnsweringRules}},
+		{story: "its rules expire soon", statuses: []steering.Status{with(silent, func(s *steering.Status) { s.Outdated = true })},
+			state: v1beta1.FeatureUnavailable, condition: "NotSteering ContainerNotAnswering",
+			health: network.Health{Rules: network.AnsweringRules, Outdated: true}},
+		{story: "and with them the return path", statuses: []steering.Status{with(silent, func(s *steering.Status) { s.Outdated = true })},
+			ways: []string{"eth0", "eth1"}, state: v1beta1.FeatureUnavailable, condition: "NotSteering ContainerNotAnswering",
+			health: network.Health{Rules: network.AnsweringRules, Outdated: true, Impaired: both}},
+		{story: "the kernel has no egress hook", statuses: []steering.Status{returning(steers, noHook)}, allNodes: true,
+			state: v1beta1.FeatureActive, health: network.Health{Steers: true, Echoes: true, Rules: network.AnsweringRules}},
+		{story: "the return path is lost",
+			statuses: []steering.Status{returning(steers, twoWays), returning(steers, noHook)},
+			state:    v1beta1.FeatureActive, condition: "ReturnPathLost KernelOptionMissing",
+			health: network.Health{Steers: true, Echoes: true, Rules: network.AnsweringRules, Impaired: both}},
 	} {
-		l := speakingLoop(t, &fakeBGP{}, false)
-		l.SteerBy(driver)
-		c := meta.FindStatusCondition(l.report.conditions(), v1beta1.SpeakerNotSteering)
-		if c == nil || !strings.Contains(c.Message, want) {
-			t.Errorf("the condition is %+v, want %q", c, want)
+		l, container := speakingLoop(t, &fakeBGP{}, false), &fakeSteering{}
+		if l.started = true; c.statuses != nil {
+			l.SteerBy(container)
+		}
+		l.step()
+		for _, container.status = range c.statuses {
+			l.step()
+		}
+		l.state.Config.BGPAdvertisements[0].AllNodes, l.report.ways = c.allNodes, c.ways
+		status, h := l.report.status(), l.completed(network.Health{})
+		var conditions []string
+		for _, kind := range []string{v1beta1.SpeakerNotSteering, v1beta1.SpeakerReturnPathLost} {
+			if found := meta.FindStatusCondition(status.Conditions, kind); found != nil {
+				conditions = append(conditions, kind+" "+found.Reason)
+			}
+		}
+		if got := strings.Join(conditions, ", "); got != c.condition || status.Features.Steering.State != c.state {
+			t.Errorf("%s: steering is %s with %q, want %s with %q", c.story, status.Features.Steering.State, got, c.state, c.condition)
+		}
+		if h.Ports, h.Unheard = (network.SourcePorts{}), false; !h.Equal(c.health) {
+			t.Errorf("%s: other nodes learn %+v, want %+v", c.story, h, c.health)
+		}
+		speaker := &v1beta1.Speaker{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: status}
+		read := reports.Speakers{States: map[string]reports.State{"n1": reports.Current}}.Members([]*v1beta1.Speaker{speaker})[0].Health
+		if read.Steers != h.Steers || read.Impaired != h.Impaired || read.Outdated != h.Outdated {
+			t.Errorf("%s: heraldctl reads %+v, and other nodes learn %+v", c.story, read, h)
 		}
 	}
 }
 
 func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 	one, two := []string{"eth0"}, []string{"eth0", "eth1"}
+	both := steering.Returned{Interfaces: two}
+	problem := &v1beta1.ReturnPathStatus{Problem: "the node has several networks, but so it is"}
 	for _, c := range []struct {
 		name   string
 		driver *fakeSteering // nil if there is no container
@@ -118,15 +197,13 @@ func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 		want   *v1beta1.ReturnPathStatus
 	}{
 		{"one network, no container", nil, one, nil},
-		{"one network", &fakeSteering{returned: &steering.Returned{}}, one, nil},
-		{"two networks", &fakeSteering{returned: &steering.Returned{Interfaces: two}}, two, &v1beta1.ReturnPathStatus{Interfaces: two}},
-		{"the kernel refuses", &fakeSteering{returned: &steering.Returned{Problem: "no fwd"}}, two, &v1beta1.ReturnPathStatus{Problem: "no fwd"}},
+		{"one network", &fakeSteering{status: steers}, one, nil},
+		{"two networks", &fakeSteering{status: returning(steers, both)}, two, &v1beta1.ReturnPathStatus{Interfaces: two}},
+		{"the kernel refuses", &fakeSteering{status: returning(steers, steering.Returned{Fault: because("NoHook")})}, two, problem},
 		{"two networks, no container", nil, two,
 			&v1beta1.ReturnPathStatus{Problem: "the node has several networks, but the speaker's pod has no steering container"}},
-		{"eBPF replaces kube-proxy", &fakeSteering{returned: &steering.Returned{}, notReady: errors.New("no rules of kube-proxy")}, two,
-			&v1beta1.ReturnPathStatus{Problem: "the node has several networks, but no rules of kube-proxy"}},
-		{"the container is dead", &fakeSteering{}, two,
-			&v1beta1.ReturnPathStatus{Problem: "the node has several networks, but its steering container does not answer"}},
+		{"eBPF replaces kube-proxy", &fakeSteering{status: refusing}, two, problem},
+		{"the container hangs", &fakeSteering{status: returning(silent, both)}, two, problem},
 	} {
 		l := speakingLoop(t, &fakeBGP{}, false)
 		if c.driver != nil {
@@ -153,7 +230,7 @@ func TestWaysAreThoseOfRequestsAndOfTheDefaultRoute(t *testing.T) {
 
 func TestFullSourcePortsAreReported(t *testing.T) {
 	l := speakingLoop(t, &fakeBGP{}, false)
-	l.SteerBy(&fakeSteering{portsFull: "198.51.100.1:443"})
+	l.SteerBy(&fakeSteering{status: with(steers, func(s *steering.Status) { s.PortsFull = "198.51.100.1:443" })})
 	c := meta.FindStatusCondition(l.report.conditions(), v1beta1.SpeakerEgressPortsFull)
 	if c == nil || !strings.Contains(c.Message, "198.51.100.1:443") {
 		t.Errorf("the condition is %+v", c)
@@ -163,27 +240,11 @@ func TestFullSourcePortsAreReported(t *testing.T) {
 // The kernel goes on without the steering container. What it does then depends on the policy.
 func TestNodeReportsWhatHappensToConnectionsThatItDoesNotTranslate(t *testing.T) {
 	l := speakingLoop(t, &fakeBGP{}, false)
-	l.SteerBy(&fakeSteering{notReady: errors.New("no answer")})
+	l.SteerBy(&fakeSteering{status: silent})
 	l.steering.egress = []serving.Egress{{Pods: 1}, {Pods: 1, Required: true}}
-	for i, want := range []string{"so they have the address of the node: no answer", "so new ones are dropped if the pod has used the address before"} {
+	for i, want := range []string{"so they have the address of the node: so it is", "so new ones are dropped if the pod has used the address before"} {
 		if got := l.steering.egressStatus()[i]; got.Pods != 0 || !strings.Contains(got.Problem, want) {
 			t.Errorf("%+v, want %q", got, want)
-		}
-	}
-}
-
-// Other nodes go on to ask a node whose container restarts, because its rules stay in the kernel.
-func TestNodeReportsRulesUnlessItsContainerRefuses(t *testing.T) {
-	for notReady, want := range map[error]network.Rules{
-		nil:                      network.AnsweringRules,
-		errors.New("restarting"): network.AnsweringRules,
-		errors.ErrUnsupported:    network.NoRules,
-	} {
-		l := speakingLoop(t, &fakeBGP{}, false)
-		l.SteerBy(&fakeSteering{notReady: notReady})
-		l.started = true
-		if l.step(); l.health.Rules != want {
-			t.Errorf("the container says %v, and the node reports the rules %d, want %d", notReady, l.health.Rules, want)
 		}
 	}
 }
@@ -191,7 +252,7 @@ func TestNodeReportsRulesUnlessItsContainerRefuses(t *testing.T) {
 func TestSpeakerThatLeavesReportsTheEndOfItsRules(t *testing.T) {
 	for ends, want := range map[bool]network.Rules{false: network.AnsweringRules, true: network.NoRules} {
 		l := speakingLoop(t, &fakeBGP{}, false)
-		l.SteerBy(&fakeSteering{})
+		l.SteerBy(&fakeSteering{status: steers})
 		l.SteerUntil(func() bool { return ends })
 		l.started = true
 		l.step()

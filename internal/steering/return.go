@@ -13,6 +13,8 @@ type Return struct {
 	Interfaces []string
 	// Routed are the addresses of the Table whose answers follow the routes of the node, sorted.
 	Routed []netip.Addr
+	// Withheld means that all answers follow the routes, and only probes are sent another way.
+	Withheld bool `json:"-"`
 }
 
 // Returned returns the addresses whose answers are to leave by the way that the requests came, in any order.
@@ -29,6 +31,6 @@ func (t Table) Returned() (out []netip.Addr) {
 type Returned struct {
 	// Interfaces are those by which answers can leave. There are none if the node has only one way.
 	Interfaces []string `json:"interfaces,omitempty"`
-	// Problem is why answers follow the routes of the node instead; empty if they do not.
-	Problem string `json:"problem,omitempty"`
+	// Fault is why answers follow the routes of the node instead.
+	Fault Fault `json:"fault,omitzero"`
 }

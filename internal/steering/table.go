@@ -27,8 +27,12 @@ type Table struct {
 	NodeLost bool `json:",omitempty"`
 	// Served are the addresses for which this node can get new connections.
 	Served map[netip.Addr]bool
-	Egress Egress
-	Return Return
+	// Neighbors get probes. Only links on which requests arrive are probed.
+	Neighbors []Neighbors `json:",omitempty"`
+	// Withheld means that this node neither searches nor answers searches (see Withhold).
+	Withheld bool `json:"-"`
+	Egress   Egress
+	Return   Return
 }
 
 // EntryNode replaces the name of a set: the entry node serves the address.
@@ -63,6 +67,8 @@ type Peer struct {
 	PortMACs []network.MAC `json:",omitempty"`
 	// HasIPv4 and HasIPv6 report whether the node has an address of the family on the link.
 	HasIPv4, HasIPv6 bool
+	// NoRules means that it would not relay answers (see Return).
+	NoRules bool `json:",omitempty"`
 }
 
 // Has reports whether the node has an address of the same family on the link.
@@ -85,6 +91,4 @@ func (t Table) Lacks(before Table) bool {
 type Packets struct {
 	Steered  map[string]uint64 // the other node serves them
 	PassedOn map[string]uint64 // this node does not know their connections
-	// Blocked is an address to which this node cannot pass packets on, because a firewall drops them on the loopback interface.
-	Blocked string `json:",omitempty"`
 }

@@ -11,7 +11,7 @@ their defaults. An earlier value that is absent was deleted by the user, and sta
 */}}
 {{- define "herald.addedValues" -}}
 {{- $defaults := .Files.Get "files/values.yaml" | fromYaml }}
-{{- range $path := list "steering.enabled" "steering.resources" "returnPath.enabled" "controller.topologySpreadConstraints" }}
+{{- range $path := list "steering.enabled" "steering.healthPort" "steering.resources" "returnPath.enabled" "controller.topologySpreadConstraints" }}
 {{- $group := splitList "." $path | first }}
 {{- $name := splitList "." $path | last }}
 {{- if not (hasKey $.Values $group) }}{{ $_ := set $.Values $group dict }}{{ end }}

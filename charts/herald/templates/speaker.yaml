@@ -73,6 +73,13 @@ spec:
         image: {{ include "herald.image" $program }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}
         args: [steer{{ if not .Values.steering.enabled }}, --steer-connections=false{{ end }}]
+        env: [{name: HERALD_HEALTH_BIND, value: "127.0.0.1:{{ .Values.steering.healthPort }}"}]
+        # A container that hangs is restarted within 20 s, before its addresses move.
+        livenessProbe:
+          httpGet: {host: 127.0.0.1, port: {{ .Values.steering.healthPort }}, path: /healthz}
+          periodSeconds: 5
+          timeoutSeconds: 3
+          terminationGracePeriodSeconds: 1
         volumeMounts:
         - {name: steering, mountPath: /run/herald}
         # In place of the pod's token for the API server, which this container does not need.

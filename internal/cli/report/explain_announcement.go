@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -88,7 +87,8 @@ func (e *explainer) nodes(o planner.Outlook) {
 		case election.Fit:
 			eligible++
 			step.Evidence = append(step.Evidence, v.Node+": is the selected owner")
-		case election.Claimed, election.Unclaimed, election.LessPreferred, election.Draining, election.LinkSilent, election.ServicePathDown, election.PartialEndpoints,
+		case election.Claimed, election.Unclaimed, election.LessPreferred, election.Draining, election.LinkSilent, election.ServicePathDown,
+			election.Impaired, election.PartialEndpoints,
 			election.OnlyTerminating:
 			eligible++
 			fallthrough
@@ -247,38 +247,6 @@ func (e *explainer) owns(node string, addr netip.Addr) bool {
 	return slices.ContainsFunc(e.announced, func(a Announcement) bool {
 		return a.source.Addr == addr && a.Role == v1beta1.RoleOwner && a.Node == node
 	})
-}
-
-// answers describes by which way answers to clients in other networks leave the announcing nodes, unless there is only one.
-func (e *explainer) answers(o planner.Outlook) {
-	step := Step{Title: "Answers", Address: o.Addr.String(), Verdict: VerdictOK}
-	for i := range e.Speakers {
-		sp, text := &e.Speakers[i], ""
-		path := sp.Status.ReturnPath
-		switch {
-		case !e.owns(sp.Name, o.Addr):
-			continue
-		case o.Routed:
-			text = fmt.Sprintf("follow the routes of node %s: an advertisement has returnPath Routed", sp.Name)
-		case path == nil:
-			continue
-		case path.Problem != "":
-			text = fmt.Sprintf("follow the routes of node %s: %s", sp.Name, path.Problem)
-			if condition(sp.Status.Conditions, v1beta1.SpeakerNotSteering).Status == metav1.ConditionTrue {
-				step.Verdict = VerdictWarning
-			}
-		default:
-			text = fmt.Sprintf("leave node %s by the interface and the router by which the requests came (%s)", sp.Name, strings.Join(path.Interfaces, ", "))
-		}
-		if step.Text == "" {
-			step.Text = text
-		} else {
-			step.Evidence = append(step.Evidence, text)
-		}
-	}
-	if step.Text != "" {
-		e.step(step, "see docs/return-path.md")
-	}
 }
 
 // announcingNodes describes whether nodes that announce the address forward its traffic, and who else answers for it.

@@ -94,7 +94,22 @@ var speakerConditions = []struct {
 	{v1beta1.SpeakerPrefixLimitNear, warning, "configure an outbound filter for the nodes on the routers, or raise --bgp-prefix-limit and the memory of the speakers"},
 	{v1beta1.SpeakerLinkSilent, warning, "check the cable, the switch port and its VLAN"},
 	{v1beta1.SpeakerEgressPortsFull, failure, "spread these pods over more nodes, or have them reuse connections, see docs/egress.md"},
-	{v1beta1.SpeakerNotSteering, warning, "install Herald with the steering container, see docs/steering.md, or look at its log"},
+	{v1beta1.SpeakerNotSteering, warning, readSteeringLog},
+	{v1beta1.SpeakerReturnPathLost, warning, readSteeringLog},
+}
+
+const readSteeringLog = "look at the log of the container steering in the speaker's pod on this node"
+
+// steeringRemedies are the remedies for the reasons of the steering container's conditions.
+var steeringRemedies = map[string]string{
+	v1beta1.ReasonNoContainer:           "install Herald with the steering container (chart value steering.enabled)",
+	v1beta1.ReasonDisabled:              "remove --steer-connections=false (chart value steering.enabled), or use distribution EntryNode",
+	v1beta1.ReasonContainerNotAnswering: "Kubernetes restarts the container; if that does not help, " + readSteeringLog,
+	v1beta1.ReasonNoKubeProxy:           "run kube-proxy on the node, or use distribution EntryNode",
+	v1beta1.ReasonKernelOptionMissing:   "install the kernel module on the node, or use a kernel with this option",
+	v1beta1.ReasonKernelSkipsWrites:     "upgrade Herald or use the earlier kernel, and report the kernel's version to Herald's developers",
+	v1beta1.ReasonLoopbackBlocked:       "let the node's firewall accept all packets on the loopback interface",
+	v1beta1.ReasonSourceFiltered:        "let the nodes' ports on the switch or hypervisor send from any address, or remove the container",
 }
 
 // conditions finds speakers with one of these conditions.
@@ -105,6 +120,9 @@ func conditions(names ...string) func(*Snapshot, *Status) []Finding {
 				if message, ok := sp.Problems[c.name]; ok && slices.Contains(names, c.name) {
 					f := c.finding("Speaker/"+sp.Node, c.name, message, c.remedy).since(sp.began[c.name])
 					f.cause = c.name // the messages differ, for example in the names of interfaces
+					if remedy, known := steeringRemedies[sp.reasons[c.name]]; known {
+						f.Remedy, f.cause = remedy, c.name+" "+sp.reasons[c.name]
+					}
 					out = append(out, f)
 				}
 			}

@@ -39,6 +39,8 @@ type Speaker struct {
 	ServicePath metav1.ConditionStatus `json:"servicePath,omitempty"`
 	// Problems are the messages of its speakerConditions, by type.
 	Problems map[string]string `json:"problems,omitempty"`
+	// Features says what its steering container does.
+	Features *v1beta1.Features `json:"features,omitempty"`
 
 	Members     int32    `json:"members"`
 	Missing     []string `json:"missing,omitempty"`     // nodes whose speakers it cannot reach
@@ -52,6 +54,7 @@ type Speaker struct {
 	silent   bool                 // its service proxy does not answer
 	since    time.Time            // when its State began, if this is known
 	began    map[string]time.Time // when its conditions got their status
+	reasons  map[string]string    // of its Problems
 	nodeDown bool                 // the kubelet does not report that the Node is ready
 }
 
@@ -124,14 +127,14 @@ func Speakers(s *Snapshot) []Speaker {
 func speakerOf(sp *v1beta1.Speaker) Speaker {
 	path := condition(sp.Status.Conditions, v1beta1.SpeakerServicePathHealthy)
 	out := Speaker{Node: sp.Name, State: SpeakerReady, Version: sp.Status.Version, Draining: sp.Status.Draining, Observing: sp.Status.Observing,
-		ServicePath: path.Status, silent: path.Reason == v1beta1.ReasonNoAnswer,
+		ServicePath: path.Status, silent: path.Reason == v1beta1.ReasonNoAnswer, Features: sp.Status.Features, reasons: map[string]string{},
 		Problems: map[string]string{}, began: map[string]time.Time{path.Type: path.LastTransitionTime.Time}, Interfaces: []string{}, Sessions: len(sp.Status.Sessions)}
 	if sp.Status.Connections != nil {
 		out.Connections = *sp.Status.Connections
 	}
 	for _, p := range speakerConditions {
 		if c := condition(sp.Status.Conditions, p.name); c.Status == metav1.ConditionTrue {
-			out.Problems[p.name], out.began[p.name] = c.Message, c.LastTransitionTime.Time
+			out.Problems[p.name], out.began[p.name], out.reasons[p.name] = c.Message, c.LastTransitionTime.Time, c.Reason
 		}
 	}
 	for _, i := range sp.Status.Interfaces {

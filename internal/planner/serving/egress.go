@@ -212,6 +212,8 @@ func (s *Planner) unreturned(addr netip.Addr, links []steering.Link, now time.Ti
 		})
 		switch {
 		case node == s.cluster.Self:
+		case s.cluster.Members[node].Health.SteppedBack || s.cluster.Members[s.cluster.Self].Health.SteppedBack:
+			return fmt.Sprintf("node %s can receive the answers, but steering does not work between it and node %s", node, s.cluster.Self)
 		case !k.steers && now.Sub(k.since) >= restartTime:
 			return fmt.Sprintf("node %s can receive the answers but cannot pass them on: install the steering container there", node)
 		case !connected:

@@ -78,6 +78,12 @@ func TestPodsUseTheAddressOfTheirService(t *testing.T) {
 		{"and only the Service's address will do", func() { serve("shop", v1beta1.EgressRequired, vip) },
 			"not at all; shop 0 node n3 can receive the answers but cannot pass them on: install the steering container there: their connections out of the cluster are dropped"},
 		{"n3 steers", func() { n3.Health.Steers = true; p.SetMembers([]network.Member{n1, n2, n3}) }, "as 192.0.2.100; shop 1"},
+		{"its probes are lost", func() {
+			lost := n3
+			lost.Health.Steers, lost.Health.SteppedBack = false, true
+			p.SetMembers([]network.Member{n1, n2, lost})
+			serve("shop", v1beta1.EgressPreferred, vip)
+		}, "as n1; shop 0 node n3 can receive the answers, but steering does not work between it and node n1"},
 		{"the Service has only an IPv6 address", func() { serve("shop", v1beta1.EgressRequired, "2001:db8::1") },
 			"not at all; shop 0 the Service has no IPv4 address: their connections out of the cluster are dropped"},
 		{"the Service waits for an address", func() { p.SetService(shop, cluster.Service{Egress: v1beta1.EgressRequired, Pods: pods}) },

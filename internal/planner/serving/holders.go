@@ -17,6 +17,10 @@ import (
 // reports them at once, so this only has to outlast a slow message.
 const reportTime = 10 * time.Second
 
+// returnTime is how long a node that returns holds all addresses. It may take itself for a serving node, and so report no
+// connections, while the others let it settle.
+const returnTime = 3 * steering.Settling
+
 // holders is what this node remembers of the nodes that may have connections to an address. A node holds an address while it can
 // get connections, and then until it reports that it has none, or is dead. So a report that is missing costs hops, and breaks
 // nothing.
@@ -53,7 +57,7 @@ type search struct {
 
 // addSearches adds to a table for which addresses this node gets connections, and which nodes it asks for those that it does not know.
 func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.Time)) {
-	f := s.newSearch()
+	f := s.newSearch(now, soon)
 	maps.DeleteFunc(s.holders, func(addr netip.Addr, _ *holders) bool { return len(s.cluster.Holders[addr]) == 0 })
 	t.Served = map[netip.Addr]bool{}
 	index := map[string]int{} // into t.Searches, by its nodes
@@ -80,11 +84,15 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 	}
 }
 
-func (s *Planner) newSearch() search {
+func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
 	f := search{Planner: s, calling: map[netip.Addr][]string{}, routed: map[string][]string{}}
 	for name, p := range s.peers {
+		trusted := p.reports && now.Sub(p.returned) >= returnTime
+		if p.reports {
+			soon(p.returned.Add(returnTime))
+		}
 		// Build 9a0b47c reports its connections late.
-		if p.rules == network.PassingRules || p.rules == network.AnsweringRules && !p.reports {
+		if p.rules == network.PassingRules || p.rules == network.AnsweringRules && !trusted {
 			f.silent = append(f.silent, name)
 		} else if p.Lingering != (network.AddressFilter{}) {
 			f.lingering = append(f.lingering, name)
@@ -109,7 +117,7 @@ func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
 	slices.Sort(nodes)
 	for _, node := range slices.Compact(nodes) {
 		switch p, alive := f.peers[node]; {
-		case !alive || p.unknownRules:
+		case !alive || p.unknownRules || p.SteppedBack || f.isCutOff(node, addr):
 		case p.rules == network.AnsweringRules:
 			out.Ask = append(out.Ask, node)
 		case p.rules == network.PassingRules:
@@ -120,6 +128,20 @@ func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
 		}
 	}
 	return out
+}
+
+// isCutOff reports whether a node has lost the network on which the clients of an address are. It could still be asked on another
+// one, but its answers would not arrive, and the client would hang.
+func (f search) isCutOff(node string, addr netip.Addr) bool {
+	p := f.peers[node]
+	if !p.reports || !p.hasLostLink() {
+		return false
+	}
+	e := f.cluster.ElectorateOf(addr)
+	fact := e.Fact(node)
+	onLink := len(e.Advertisements) > 0 && fact != nil && fact.Candidate.Reachable && !fact.Candidate.LinkSilent
+	routed := len(f.cluster.RoutedBy(addr, f.cluster.Holders[addr])) > 0 && !p.Unheard
+	return !onLink && !routed
 }
 
 // resets reports whether a node without rules resets a connection to an address that it does not know. Without an endpoint, or

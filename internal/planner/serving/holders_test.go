@@ -73,7 +73,12 @@ func TestNodeIsAskedUntilItReportsNoConnections(t *testing.T) {
 		earlier   change = func(m *network.Member) { m.Health.Rules = network.PassingRules }
 		returning change = func(m *network.Member) { m.Health.Steers, m.Health.Rules = false, network.PassingRules }
 		earliest  change = func(m *network.Member) { m.Health.Rules = network.NoRules }
-		dead      change = func(m *network.Member) { m.Node = "" }
+		stepsBack change = func(m *network.Member) { removed(m); m.Health.SteppedBack = true }
+		unplugged change = func(m *network.Member) { m.Health.Interfaces = []network.Interface{on("mgmt0", "198.18.0.0/24")} }
+		plugged   change = func(m *network.Member) {
+			m.Health.Interfaces = append(slices.Clone(m.Health.Interfaces), on("mgmt0", "198.18.0.0/24"))
+		}
+		dead change = func(m *network.Member) { m.Node = "" }
 	)
 	const ask, copies, last, nobody = "[n3] [] ", "[] [n3] ", "[] [] n3", ""
 	type step struct {
@@ -85,13 +90,16 @@ func TestNodeIsAskedUntilItReportsNoConnections(t *testing.T) {
 	for story, steps := range map[string][]step{
 		"it has no connections": {{0, "n3", nil, ask}, {0, "n1", nil, ask}, {reportTime, "n1", nil, nobody}},
 		"it has some":           {{0, "n3", nil, ask}, {0, "n1", lingers, ask}, {time.Hour, "n1", lingers, ask}, {0, "n1", nil, nobody}},
-		"its speaker is away":   {{0, "n1", nil, nobody}, {0, "n1", away, ask}, {time.Hour, "n1", starting, ask}, {0, "n1", nil, nobody}},
+		"its speaker is away": {{0, "n1", nil, nobody}, {0, "n1", away, ask}, {time.Hour, "n1", starting, ask},
+			{0, "n1", nil, ask}, {returnTime, "n1", nil, nobody}},
 		"it dies, and starts without rules": {
 			{0, "n3", nil, ask}, {time.Minute, "n1", dead, nobody}, {time.Minute, "n1", starting, nobody}, {0, "n1", lingers, ask}},
 		"it gets the container": {
 			{0, "n3", removed, last}, {time.Hour, "n1", removed, last}, {time.Hour, "n1", starting, last}, {0, "n1", lingers, ask}},
 		"it has never had the address, nor the container": {{0, "n1", removed, nobody}, {time.Minute, "n1", starting, nobody}},
 		"it loses the container":                          {{0, "n3", nil, ask}, {0, "n3", removed, last}},
+		"its probes are lost":                             {{0, "n3", nil, ask}, {0, "n3", stepsBack, nobody}},
+		"it loses the clients' network":                   {{0, "n3", plugged, ask}, {0, "n1", unplugged, nobody}, {0, "n1", plugged, ask}},
 		"it returns to 9a0b47c":                           {{0, "n1", nil, nobody}, {0, "n1", returning, copies}, {0, "n1", earlier, copies}},
 		"it is upgraded from 9a0b47c":                     {{0, "n3", earlier, copies}, {0, "n3", starting, copies}, {0, "n3", nil, ask}},
 		"it is upgraded from a build before that":         {{0, "n3", earliest, nobody}, {0, "n3", starting, nobody}, {0, "n3", nil, ask}},

@@ -14,10 +14,20 @@ type peer struct {
 	network.Health // as it was last, if the node's speaker is away
 	// reports means that its speaker is there and steers, so that Lingering is up to date.
 	reports bool
+	// returned is when it began to report again; zero if it has always done so.
+	returned time.Time
 	// rules are those in its kernel. They stay there while its speaker or container is away.
 	rules network.Rules
 	// unknownRules means that it steers with a build before 9a0b47c. Nothing is known of what it does with a packet.
 	unknownRules bool
+	// echoes means that its speaker is there, and its kernel sends probes back.
+	echoes bool
+	// mostInterfaces is how many interfaces it has had at the same time.
+	mostInterfaces int
+}
+
+func (p peer) hasLostLink() bool {
+	return len(p.Interfaces) < p.mostInterfaces || slices.ContainsFunc(p.Interfaces, func(i network.Interface) bool { return i.Silent })
 }
 
 // updatePeers updates the other nodes. A node that was dead is new when it returns, because its kernel may have started anew.
@@ -34,7 +44,11 @@ func (s *Planner) updatePeers(now time.Time) {
 		default: // its container may have replaced them already. What suits earlier rules suits later ones too
 			p.rules = min(p.rules, m.Health.Rules)
 		}
-		p.Health, p.reports = m.Health, present && m.Health.Steers
+		if !p.reports && (known || !s.justStarted(now)) {
+			p.returned = now
+		}
+		p.Health, p.reports, p.echoes = m.Health, present && m.Health.Steers, present && m.Health.Echoes
+		p.mostInterfaces = max(p.mostInterfaces, len(p.Interfaces))
 		s.peers[m.Node] = p
 	}
 	for _, m := range s.unattended {
@@ -59,8 +73,10 @@ func (s *Planner) links() (out []steering.Link) {
 		l := steering.Link{Interface: own.Name, MAC: own.MAC}
 		for _, name := range names {
 			if i := own.SameLink(s.peers[name].Interfaces); i != nil {
-				l.Peers = append(l.Peers,
-					steering.Peer{Node: name, MAC: i.MAC, PortMACs: i.PortMACs, HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid()})
+				l.Peers = append(l.Peers, steering.Peer{
+					Node: name, MAC: i.MAC, PortMACs: i.PortMACs, HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid(),
+					NoRules: s.peers[name].rules == network.NoRules,
+				})
 			}
 		}
 		if len(l.Peers) > 0 && own.MAC != (network.MAC{}) {

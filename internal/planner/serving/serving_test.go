@@ -115,6 +115,21 @@ func TestServingNodes(t *testing.T) {
 			broken.Health.ServicePathDown = true
 			p.SetMembers([]network.Member{n1, n2, broken})
 		}, 0, "n1:0 "},
+		{"one that cannot serve all clients of the other family does", func() {
+			impaired := n3
+			impaired.Health.Impaired.IPv6 = true
+			p.SetMembers([]network.Member{n1, n2, impaired})
+		}, 0, "n1:0 n3:0 "},
+		{"but not if it is this family", func() {
+			impaired := n3
+			impaired.Health.Impaired.IPv4 = true
+			p.SetMembers([]network.Member{n1, n2, impaired})
+		}, 0, "n1:0 "},
+		{"nor with outdated rules", func() {
+			outdated := n3
+			outdated.Health.Outdated = true
+			p.SetMembers([]network.Member{n1, n2, outdated})
+		}, 0, "n1:0 "},
 		{"one that has just begun to steer does soon", func() {
 			fresh := n3
 			fresh.Health.Steers = false

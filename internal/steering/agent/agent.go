@@ -20,10 +20,16 @@ type request struct {
 	Count bool `json:"count,omitempty"`
 	// Last says that no other server follows this one on the node.
 	Last bool `json:"last,omitempty"`
+	// Ping only asks for an answer. It comes from a liveness probe.
+	Ping bool `json:"ping,omitempty"`
 }
 
 type response struct {
-	Error       string           `json:"error,omitempty"`
+	// News means that this is no answer: the speaker is to ask again, because the Verdict has changed.
+	News bool `json:"news,omitempty"`
+	// Fault is why the kernel does not follow the Table.
+	Fault       steering.Fault   `json:"fault,omitzero"`
+	Verdict     steering.Verdict `json:"verdict,omitzero"`
 	Packets     steering.Packets `json:"packets"`
 	Connections int              `json:"connections,omitempty"`
 	PortUse     steering.PortUse `json:"portUse"`
@@ -33,16 +39,18 @@ type response struct {
 	Unread    bool                  `json:"unread,omitempty"`
 	// Flushed reports whether the rules of kube-proxy are gone.
 	Flushed bool `json:"flushed,omitempty"`
-	// Off reports that the kernel is not to steer.
-	Off bool `json:"off,omitempty"`
 	// Returned says by which way answers leave.
 	Returned steering.Returned `json:"returned"`
 }
 
 // Kernel changes the kernel's packet filter. *nft.Driver implements most of it.
 type Kernel interface {
-	// Apply replaces the Table.
+	// Apply replaces the Table. Errors with a known cause are a steering.Fault, like those of Return.
 	Apply(steering.Table) error
+	// Inherits reports whether the kernel steers with the rules of an earlier server.
+	Inherits() bool
+	// Probe sends probes through the rules of a Table. It runs at the same time as other methods.
+	Probe(steering.Table) (steering.Outcome, error)
 	// Renew extends the time for which the rules work. After an error, Apply is called.
 	Renew() error
 	// Packets returns how many packets this node has forwarded so far.

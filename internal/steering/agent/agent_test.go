@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,21 +15,24 @@ import (
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 )
 
 // kernel records the calls.
 type kernel struct {
-	mu      sync.Mutex
-	applied []steering.Table
-	renewed int
-	fails   error
-	flushed bool
-	off     bool
-	removed bool
-	ended   bool          // all connections
-	reading chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
+	mu       sync.Mutex
+	applied  []steering.Table
+	renewed  int
+	fails    error
+	flushed  bool
+	off      bool
+	removed  bool
+	ended    bool // all connections
+	inherits bool
+	outcome  steering.Outcome // of each round of probes
+	reading  chan struct{}    // PortUse receives twice, when it begins and when it ends; nil if it does not wait
 }
 
 func (k *kernel) Flushed() bool {
@@ -44,6 +46,20 @@ func (k *kernel) Apply(t steering.Table) error {
 	defer k.mu.Unlock()
 	k.applied = append(k.applied, t)
 	return k.fails
+}
+
+func (k *kernel) Inherits() bool { return k.inherits }
+
+func (k *kernel) Probe(steering.Table) (steering.Outcome, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.outcome, nil
+}
+
+func (k *kernel) change(f func()) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	f()
 }
 
 func (k *kernel) Renew() error {
@@ -126,7 +142,7 @@ func TestClientAndServer(t *testing.T) {
 	defer func() { leaveTime = 8 * time.Second }()
 	t.Chdir(t.TempDir()) // the path of the temporary directory may be too long for a socket
 	const path = "steering.sock"
-	k := &kernel{}
+	k := &kernel{inherits: true}
 	serve := func() (stop func()) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
@@ -148,7 +164,7 @@ func TestClientAndServer(t *testing.T) {
 
 	table := steering.Table{Self: "n1", Nodes: []string{"n1", "n2"}, Addresses: map[netip.Addr]string{netip.MustParseAddr("192.0.2.1"): steering.EntryNode}}
 	c.Steer(table)
-	eventually(t, "the kernel steers", func() bool { return c.Ready() == nil })
+	eventually(t, "the kernel steers", func() bool { return c.Status().Steers() })
 	if got, _ := k.last(); !reflect.DeepEqual(got, table) {
 		t.Errorf("the kernel received %+v, want %+v", got, table)
 	}
@@ -161,30 +177,30 @@ func TestClientAndServer(t *testing.T) {
 	}
 
 	returned := func(want steering.Returned) func() bool {
-		return func() bool { return c.Ready() == nil && reflect.DeepEqual(c.Returned(), &want) }
+		return func() bool { return c.Status().Steers() && reflect.DeepEqual(c.Status().Returned, want) }
 	}
 	table.Return.Interfaces = []string{"eth0", "eth1"}
 	c.Steer(table)
 	eventually(t, "answers leave by the way that the requests came", returned(steering.Returned{Interfaces: []string{"eth0", "eth1"}}))
 	table.Return.Interfaces = []string{"full0"}
 	c.Steer(table)
-	eventually(t, "answers follow the routes", returned(steering.Returned{Problem: "no memory"}))
+	noMemory := steering.Fault{Reason: v1beta1.ReasonPacketFilterNotChanged, Message: "no memory"}
+	eventually(t, "answers follow the routes", returned(steering.Returned{Fault: noMemory}))
 
-	if _, counted := c.Connections(); counted {
+	if c.Status().Counted {
 		t.Error("connections are counted without a call of Count")
 	}
 	c.Count(true)
-	eventually(t, "connections are counted", func() bool { n, counted := c.Connections(); return counted && n == 5 })
+	eventually(t, "connections are counted", func() bool { return c.Status().Counted && c.Status().Connections == 5 })
 	k.mu.Lock()
 	k.flushed = true
 	k.mu.Unlock()
 	c.Count(false)
-	eventually(t, "the missing rules of kube-proxy are reported", c.Flushed)
-	eventually(t, "connections are no longer counted", func() bool { _, counted := c.Connections(); return !counted })
+	eventually(t, "the missing rules of kube-proxy are reported", func() bool { return c.Status().Flushed })
+	eventually(t, "connections are no longer counted", func() bool { return !c.Status().Counted })
 
 	// The server is restarted, and receives the Table again.
 	stop()
-	eventually(t, "nobody knows by which way answers leave", func() bool { return c.Returned() == nil })
 	defer serve()()
 	eventually(t, "the new server applies the Table", func() bool { _, n := k.last(); return n == 5 })
 
@@ -195,9 +211,9 @@ func TestClientAndServer(t *testing.T) {
 	eventually(t, "the Table is applied again after Renew has failed", func() bool { _, n := k.last(); return n > 5 })
 	table.Nodes = append(table.Nodes, "n4")
 	c.Steer(table)
-	eventually(t, "Ready returns the kernel's error", func() bool {
-		err := c.Ready()
-		return errors.Is(err, errors.ErrUnsupported) && strings.Contains(err.Error(), "no such module")
+	eventually(t, "the kernel's error is reported", func() bool {
+		s := c.Status()
+		return s.Phase == steering.Refusing && s.Fault.Message == "no such module"
 	})
 }
 
@@ -214,7 +230,7 @@ func TestServerLeavesAfterItsSpeaker(t *testing.T) {
 		var running sync.WaitGroup
 		running.Go(func() { c.Run(speaks) })
 		c.Steer(steering.Table{Self: "n1"})
-		eventually(t, "the kernel steers", func() bool { return c.Ready() == nil })
+		eventually(t, "the kernel steers", func() bool { return c.Status().Steers() })
 
 		stop()
 		c.Steer(steering.Table{Self: "n1", Nodes: []string{"n1"}})
@@ -256,9 +272,9 @@ func TestOnlyAnswersAreSent(t *testing.T) {
 	k := &kernel{off: true}
 	c := connected(t, k)
 	c.Steer(steering.Table{Self: "n1", Return: steering.Return{Interfaces: []string{"eth0"}}})
-	eventually(t, "the kernel has the table", func() bool { r := c.Returned(); return r != nil && len(r.Interfaces) == 1 })
-	if _, n := k.last(); n > 0 || !errors.Is(c.Ready(), errOff) {
-		t.Errorf("%d tables were applied, and the node is not ready because of %v, want %v", n, c.Ready(), errOff)
+	eventually(t, "the kernel has the table", func() bool { return len(c.Status().Returned.Interfaces) == 1 })
+	if _, n := k.last(); n > 0 || c.Status().Fault != disabled {
+		t.Errorf("%d tables were applied, and the node is not ready because of %v, want %v", n, c.Status().Fault, disabled)
 	}
 }
 
@@ -275,13 +291,13 @@ func TestChangesDoNotWaitForTheUseOfPorts(t *testing.T) {
 			k.reading <- struct{}{}
 		}
 	}
-	if c.PortsElsewhere() != nil {
+	if c.Status().PortsElsewhere != nil {
 		t.Error("the use of ports is known before it was read")
 	}
 	close(k.reading)
 	c.Count(true) // this also renews the rules
-	eventually(t, "ports are almost used up", func() bool { return c.PortsFull() != "" })
-	if c.PortsElsewhere() != nil {
+	eventually(t, "ports are almost used up", func() bool { return c.Status().PortsFull != "" })
+	if c.Status().PortsElsewhere != nil {
 		t.Error("ports are known to be free that pods may have used before the last Table")
 	}
 }
@@ -297,7 +313,7 @@ func TestUseOfPortsIsReadWithAHundredthOfACore(t *testing.T) {
 func TestLingeringConnectionsAreReportedUntilTheyEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, addr := &kernel{}, netip.MustParseAddr("192.0.2.1")
-		s := &server{kernel: k, stopped: make(chan struct{}, 1)}
+		s := newServer(k, log.NewNopLogger())
 		go s.updateLingering(t.Context())
 		table := func(serves bool) *steering.Table {
 			return &steering.Table{Addresses: map[netip.Addr]string{addr: steering.EntryNode}, Served: map[netip.Addr]bool{addr: serves}}
@@ -320,10 +336,10 @@ func TestLingeringConnectionsAreReportedUntilTheyEnd(t *testing.T) {
 			k.mu.Lock()
 			k.ended = step.ended
 			k.mu.Unlock()
-			s.handle(request{Table: step.table})
+			s.handle(request{Table: step.table}, nil)
 			time.Sleep(step.after)
 			synctest.Wait()
-			if got := s.handle(request{}).Lingering; got.MayHave(addr) != step.lingers {
+			if got := s.handle(request{}, nil).Lingering; got.MayHave(addr) != step.lingers {
 				t.Errorf("%s: connections linger: %t, want %t", step.story, got.MayHave(addr), step.lingers)
 			}
 		}

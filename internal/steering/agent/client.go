@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
+	"fmt"
 	"net"
 	"reflect"
 	"sync"
@@ -14,8 +14,8 @@ import (
 	"github.com/go-kit/log/level"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/idle"
-	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -24,63 +24,57 @@ const (
 	// starts may receive the rules of kube-proxy soon; others never do.
 	retryInterval = time.Second
 	retryTime     = time.Minute
-	// stableAfter is how long a connection must have lasted so that its end counts as a restart of the server. The
-	// kernel continues to steer then, so that Ready does not change before the next attempt fails too.
-	stableAfter = 5 * time.Second
-	// requestTimeout limits a request, which may be a large transaction.
-	requestTimeout = 10 * time.Second
+	// silentAfter is how long the server may owe an answer. That is enough for the largest transaction, and for a restart.
+	silentAfter = 3 * time.Second
+	// outdatedAfter is longer than Kubernetes needs to restart a server that hangs, and leaves time to move addresses before
+	// the rules expire.
+	outdatedAfter = steering.Lasting / 2
 )
 
-// Client is the speaker's side.
+// Client is the speaker's side. The health of the server is the age of the oldest request that it has not answered. A server
+// that is gone and one that hangs are alike.
 type Client struct {
-	path    string
+	dial    func(context.Context) (net.Conn, error)
 	logger  log.Logger
 	changed chan struct{}
 	wake    chan struct{} // there is a new request
 	removes chan struct{} // the server knows that it is the last one
 	metrics metrics
 
-	mu     sync.Mutex
-	table  *steering.Table
-	counts bool
-	last   bool // see Remove
-	status status
+	mu       sync.Mutex
+	table    *steering.Table
+	followed *steering.Table // the last one that the server has answered to
+	counts   bool
+	last     bool            // see Remove
+	answered steering.Status // as the last answer says
+	owed     time.Time       // since when the server owes an answer; zero if it owes none
+	aging    *time.Timer     // for when that changes the status
+	gone     error           // why there is no connection; nil if there is one
+	status   steering.Status
 }
-
-// status is what the Client knows of the kernel.
-type status struct {
-	elsewhere   *network.PortRanges
-	portsFull   string // see PortsFull
-	blocked     string // see Blocked
-	notReady    error
-	connections int // -1 if they are not counted
-	lingering   network.AddressFilter
-	flushed     bool
-	returned    *steering.Returned
-}
-
-// refusal is the server's reason not to steer. Unlike a server that has not answered yet, it is an [errors.ErrUnsupported].
-type refusal string
-
-func (r refusal) Error() string        { return string(r) }
-func (r refusal) Is(target error) bool { return target == errors.ErrUnsupported }
-
-const errOff = refusal("its container runs with --steer-connections=false")
 
 // NewClient returns a Client for the socket at a path.
 func NewClient(path string, logger log.Logger, reg prometheus.Registerer) *Client {
-	return &Client{path: path, logger: logger, changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), removes: make(chan struct{}, 1), metrics: newMetrics(reg),
-		status: status{notReady: errors.New("it is starting"), connections: -1, returned: &steering.Returned{}}}
+	c := &Client{
+		dial:     func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", path) },
+		answered: steering.Status{Verdict: steering.Verdict{Works: true}}, // the rules of an earlier server may
+		logger:   logger, metrics: newMetrics(reg),
+		changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), removes: make(chan struct{}, 1),
+	}
+	c.status = c.answered
+	c.aging = time.AfterFunc(silentAfter, func() { c.update(func() {}) })
+	c.aging.Stop()
+	return c
 }
 
 // Steer replaces the Table.
 func (c *Client) Steer(t steering.Table) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.table == nil || !reflect.DeepEqual(*c.table, t) {
-		c.table, c.status.elsewhere = &t, nil
-		idle.Notify(c.wake)
-	}
+	c.update(func() {
+		if c.table == nil || !reflect.DeepEqual(*c.table, t) {
+			c.table, c.answered.PortsElsewhere = &t, nil
+			idle.Notify(c.wake)
+		}
+	})
 }
 
 // Count sets whether the connections that this node serves are counted every few seconds.
@@ -96,9 +90,7 @@ func (c *Client) Count(connections bool) {
 // Remove makes the server remove the rules when it ends, because no other one follows it on this node. It returns when the server knows that, or when
 // ctx is done.
 func (c *Client) Remove(ctx context.Context) {
-	c.mu.Lock()
-	c.last = true
-	c.mu.Unlock()
+	c.update(func() { c.last = true })
 	idle.Notify(c.wake)
 	select {
 	case <-c.removes:
@@ -106,35 +98,203 @@ func (c *Client) Remove(ctx context.Context) {
 	}
 }
 
-// Ready returns why the kernel does not steer, or nil if it does.
-func (c *Client) Ready() error { return c.current().notReady }
-
-// Flushed reports whether the kernel has lost the rules of kube-proxy, so that traffic for Services reaches no pod.
-func (c *Client) Flushed() bool { return c.current().flushed }
-
-// Connections returns the number of connections that this node serves, and whether they are counted.
-func (c *Client) Connections() (n int, ok bool) {
-	n = c.current().connections
-	return max(n, 0), n >= 0
+// Status returns what is known of the server and its kernel.
+func (c *Client) Status() steering.Status {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.status
 }
 
-// Lingering returns the addresses to which this node has connections although it serves no new ones. It has an address
-// from the moment that the kernel stops serving it.
-func (c *Client) Lingering() network.AddressFilter { return c.current().lingering }
+// Changed receives a value when Status returns something else.
+func (c *Client) Changed() <-chan struct{} { return c.changed }
 
-// PortsFull returns the destination to which pods of this node can soon open no more connections, because these use almost all source ports of
-// the node, or an empty text.
-func (c *Client) PortsFull() string { return c.current().portsFull }
+// update makes a change with the lock held, and then updates the status.
+func (c *Client) update(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
+	before := c.status
+	c.status = c.aged()
+	if reflect.DeepEqual(before, c.status) {
+		return
+	}
+	c.metrics.steers(c.status.Steers())
+	if silent := c.status.Phase == steering.Silent; silent && before.Phase != steering.Silent {
+		level.Warn(c.logger).Log("msg", "this node no longer follows changes of steering", "err", c.status.Fault)
+	} else if !silent && before.Phase == steering.Silent {
+		level.Info(c.logger).Log("msg", "the steering container answers again")
+	}
+	idle.Notify(c.changed)
+}
 
-// PortsElsewhere returns from which source ports of other nodes the pods of this one have connections; nil if that is not known since the last
-// Table.
-func (c *Client) PortsElsewhere() *network.PortRanges { return c.current().elsewhere }
+// aged returns the status at the age of the answer that the server owes, and sets the timer for its next change.
+func (c *Client) aged() steering.Status {
+	s, age, patience := c.answered, time.Since(c.owed), silentAfter
+	if s.Phase == steering.Starting { // the containers of a pod start one after the other
+		patience = outdatedAfter
+	}
+	if !c.owed.IsZero() && age > patience+time.Second && c.status.Phase != steering.Silent {
+		c.owed, age = time.Now(), 0 // the timer is late: this process was suspended, and the answer may be waiting
+	}
+	switch {
+	case c.owed.IsZero():
+		c.aging.Stop()
+		return s
+	case age < patience:
+		c.aging.Reset(patience - age)
+		return s
+	case age < outdatedAfter:
+		c.aging.Reset(outdatedAfter - age)
+	}
+	message := "the steering container does not answer"
+	if c.gone != nil {
+		message = fmt.Sprintf("the steering container does not run (%v)", c.gone)
+	}
+	mayHaveRules := s.Verdict.Works || len(s.Returned.Interfaces) > 0
+	s.Outdated = mayHaveRules && (age >= outdatedAfter || c.followed != nil && c.table != c.followed)
+	s.Phase, s.Fault, s.Counted = steering.Silent, steering.Fault{Reason: v1beta1.ReasonContainerNotAnswering, Message: message}, false
+	return s
+}
 
-// Blocked returns an address to which a firewall on this node lets no packets pass to other nodes, or an empty text.
-func (c *Client) Blocked() string { return c.current().blocked }
+// owe records that the server owes an answer. It is called with the lock held.
+func (c *Client) owe() {
+	if c.owed.IsZero() {
+		c.owed = time.Now()
+	}
+}
 
-// portsFull returns the destination for which two thirds of the ports are in use. Connections choose one of the ranges at random, and from then on
-// some find no free port in theirs: they take a second longer.
+// Run sends requests to the server until ctx is done.
+func (c *Client) Run(ctx context.Context) {
+	defer c.aging.Stop()
+	for {
+		conn, err := c.dial(ctx)
+		if err == nil {
+			c.update(func() { c.gone = nil })
+			err = c.converse(ctx, conn)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		c.update(func() {
+			if c.gone = err; c.table != nil {
+				c.owe()
+			}
+		})
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(retryInterval):
+		}
+	}
+}
+
+// converse sends requests until the connection ends. It waits for each answer without a limit: with a second connection, a server
+// that has hung could apply an old Table after a new one.
+func (c *Client) converse(ctx context.Context, conn net.Conn) error {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	context.AfterFunc(ctx, func() { conn.Close() })
+	answers := make(chan response, 1)
+	go func() { end(c.receive(conn, answers)) }()
+	renew := time.NewTicker(renewInterval)
+	defer renew.Stop()
+	out := json.NewEncoder(conn)
+	var sent *steering.Table
+	var failing time.Time // since when the kernel refuses; zero if it does not
+	for {
+		var soon <-chan time.Time
+		if r, due := c.nextRequest(sent); due {
+			if err := out.Encode(r); err != nil {
+				return err
+			}
+			var answer response
+			select {
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			case answer = <-answers:
+			}
+			if r.Table != nil {
+				sent = r.Table
+			}
+			c.record(r, answer, sent)
+			if refuses := answer.Fault.Exists() && answer.Fault != disabled || answer.Returned.Fault.Exists(); !refuses {
+				failing = time.Time{}
+			} else if failing.IsZero() {
+				failing = time.Now()
+			}
+			// Other nodes wait for the ports before their pods use them.
+			portsWanted := sent != nil && len(sent.Egress.Addresses) > 0 && c.Status().PortsElsewhere == nil
+			if portsWanted || answer.Unread || !failing.IsZero() && time.Since(failing) < retryTime {
+				soon = time.After(retryInterval)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-c.wake:
+		case <-soon:
+		case <-renew.C:
+		}
+	}
+}
+
+// receive passes on the server's answers until the connection ends.
+func (c *Client) receive(conn net.Conn, answers chan<- response) error {
+	for in := json.NewDecoder(bufio.NewReader(conn)); ; {
+		var r response
+		if err := in.Decode(&r); err != nil {
+			return err
+		}
+		if r.News {
+			idle.Notify(c.wake)
+		} else {
+			answers <- r // there is room, because it answers a request
+		}
+	}
+}
+
+// nextRequest returns the request that follows the Table sent, and whether there is anything to ask yet.
+func (c *Client) nextRequest(sent *steering.Table) (r request, due bool) {
+	c.update(func() {
+		if c.table != sent {
+			r.Table = c.table
+		}
+		r.Count, r.Last = c.counts, c.last
+		if due = c.table != nil || r.Last; due {
+			c.owe()
+		}
+	})
+	return r, due
+}
+
+// record evaluates the answer to a request. sent is the Table that the server has.
+func (c *Client) record(r request, answer response, sent *steering.Table) {
+	if r.Last {
+		idle.Notify(c.removes)
+	}
+	c.update(func() {
+		c.owed, c.followed = time.Time{}, sent
+		s := &c.answered
+		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
+		s.Flushed, s.Lingering, s.Connections, s.Counted = answer.Flushed, answer.Lingering, answer.Connections, r.Count
+		if answer.Fault.Exists() {
+			s.Phase, s.Counted, s.Verdict = steering.Refusing, false, steering.Verdict{}
+		}
+		if r.Table == nil {
+			s.PortsFull = portsFull(answer.PortUse)
+			if c.table == sent {
+				s.PortsElsewhere = answer.PortUse.Elsewhere
+			}
+		}
+	})
+	if r.Table == nil {
+		c.metrics.count(answer.Packets)
+		c.metrics.ports(answer.PortUse)
+	}
+}
+
+// portsFull returns the destination for which two thirds of the ports are in use. Connections choose one of the ranges at
+// random, and from then on some find no free port in theirs: they take a second longer.
 func portsFull(u steering.PortUse) string {
 	if u.Used*3 < u.Ports*2 || u.Used == 0 {
 		return ""
@@ -142,132 +302,16 @@ func portsFull(u steering.PortUse) string {
 	return u.Destination
 }
 
-// Returned returns by which way answers leave, or nil if the server does not answer.
-func (c *Client) Returned() *steering.Returned { return c.current().returned }
-
-// Changed receives a value when one of the methods above returns something else.
-func (c *Client) Changed() <-chan struct{} { return c.changed }
-
-func (c *Client) current() status {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.status
-}
-
-// update changes the status, and signals Changed if it is different.
-func (c *Client) update(change func(s *status)) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	before := c.status
-	change(&c.status)
-	c.metrics.active.Set(map[bool]float64{true: 1}[c.status.notReady == nil])
-	if !reflect.DeepEqual(before, c.status) {
-		idle.Notify(c.changed)
-	}
-}
-
-// Run sends requests to the server until ctx is done.
-func (c *Client) Run(ctx context.Context) {
-	var failure string
-	for ctx.Err() == nil {
-		began := time.Now()
-		err := c.sendRequests(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		if err.Error() != failure {
-			failure = err.Error()
-			level.Warn(c.logger).Log("msg", "cannot distribute connections, retrying: this node serves what reaches it", "err", err)
-		}
-		if time.Since(began) < stableAfter {
-			c.update(func(s *status) { s.notReady = err })
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryInterval):
-		}
-	}
-}
-
-// sendRequests connects to the server and sends requests until one fails.
-func (c *Client) sendRequests(ctx context.Context) error {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "unix", c.path)
+// Ping returns an error unless the server at a path answers before ctx is done.
+func Ping(ctx context.Context, path string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if err != nil {
-		c.update(func(s *status) { s.returned = nil })
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	in, out := json.NewDecoder(bufio.NewReader(conn)), json.NewEncoder(conn)
-	renew := time.NewTicker(renewInterval)
-	defer renew.Stop()
-	var sent *steering.Table
-	var failing time.Time // since when the kernel does not steer; zero if it does
-	var unread bool       // see response.Unread
-	for {
-		var r request
-		c.mu.Lock()
-		if c.table != sent {
-			r.Table = c.table
-		}
-		r.Count, r.Last = c.counts, c.last
-		c.mu.Unlock()
-		if r.Table != nil || sent != nil || r.Last {
-			if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
-				return err
-			}
-			var answer response
-			if err := errors.Join(out.Encode(r), in.Decode(&answer)); err != nil {
-				return err
-			}
-			if r.Last {
-				idle.Notify(c.removes)
-			}
-			unread = answer.Unread
-			if answer.Error == "" {
-				failing = time.Time{}
-			} else if failing.IsZero() {
-				failing = time.Now()
-			}
-			if !r.Count {
-				answer.Connections = -1
-			}
-			c.update(func(s *status) {
-				s.notReady, s.connections, s.flushed, s.returned = nil, answer.Connections, answer.Flushed, &answer.Returned
-				s.lingering = answer.Lingering
-				switch {
-				case answer.Off:
-					s.notReady = errOff
-				case answer.Error != "":
-					s.notReady, s.connections = refusal(answer.Error), -1
-				}
-				if r.Table == nil {
-					s.portsFull, s.blocked = portsFull(answer.PortUse), answer.Packets.Blocked
-					if c.table == sent {
-						s.elsewhere = answer.PortUse.Elsewhere
-					}
-				}
-			})
-			if r.Table == nil {
-				c.metrics.count(answer.Packets)
-				c.metrics.ports(answer.PortUse)
-			}
-		}
-		if r.Table != nil {
-			sent = r.Table
-		}
-		var soon <-chan time.Time
-		waited := sent != nil && len(sent.Egress.Addresses) > 0 && c.PortsElsewhere() == nil // by other nodes, before their pods use these ports
-		if waited || unread || !failing.IsZero() && time.Since(failing) < retryTime {
-			soon = time.After(retryInterval)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-c.wake:
-		case <-soon:
-		case <-renew.C:
-		}
+	if err := json.NewEncoder(conn).Encode(request{Ping: true}); err != nil {
+		return err
 	}
+	return json.NewDecoder(conn).Decode(new(response))
 }

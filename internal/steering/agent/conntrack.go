@@ -103,7 +103,7 @@ func (s *server) updateLingering(ctx context.Context) {
 		case <-time.After(max(time.Until(next), steering.Settling)): // until all nodes send new connections elsewhere
 		}
 		s.mu.Lock()
-		table, steers := s.table, s.tables > 0 && s.failure == ""
+		table, steers := s.table, s.tables > 0 && !s.fault.Exists()
 		s.mu.Unlock()
 		if !steers {
 			continue

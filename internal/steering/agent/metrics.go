@@ -25,6 +25,8 @@ func newMetrics(reg prometheus.Registerer) metrics {
 	}
 }
 
+func (m *metrics) steers(does bool) { m.active.Set(map[bool]float64{true: 1}[does]) }
+
 func (m *metrics) ports(u steering.PortUse) {
 	if u.Used*2 < u.Ports {
 		u.Used = 0

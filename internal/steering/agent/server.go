@@ -9,11 +9,13 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
@@ -30,7 +32,7 @@ var leaveTime = 8 * time.Second
 
 // Serve creates a socket and handles the requests of speakers until ctx is done. Speakers that end at the same time still hand over their
 // addresses, so Serve waits until they have disconnected. The rules then work until they expire, so that a container that restarts can renew them. A
-// container that is removed deletes them (see [Client.Remove]).
+// container that is removed deletes them (see [Client.Remove]). A container for which the kernel has refused all rules waits for nobody.
 func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("steering socket: %w", err)
@@ -44,10 +46,11 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 		return fmt.Errorf("steering socket: %w", err)
 	}
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
-	s := &server{kernel: kernel, logger: logger, lost: make(chan struct{}, 1), egress: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
+	s := newServer(kernel, logger)
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	go s.forget(serving)
+	go s.probe(serving)
 	go s.updatePortUse(serving)
 	go s.updateLingering(serving)
 	var speakers sync.WaitGroup
@@ -61,26 +64,35 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 		}
 		speakers.Go(func() { s.serve(serving, conn) })
 	}
+	if s.refusedAll() {
+		stop()
+	}
 	defer time.AfterFunc(leaveTime, stop).Stop()
 	speakers.Wait()
 	return s.leave()
 }
 
 type server struct {
-	logger  log.Logger
-	lost    chan struct{} // receives a value when a node is gone
-	egress  chan struct{} // receives a value when there is a Table with addresses for connections of pods
-	stopped chan struct{} // receives a value when there may be new lingering connections
+	logger      log.Logger
+	lost        chan struct{} // receives a value when a node is gone
+	egress      chan struct{} // receives a value when there is a Table with addresses for connections of pods
+	stopped     chan struct{} // receives a value when there may be new lingering connections
+	unprobed    chan struct{} // receives a value when it is time for probes
+	everWrote   atomic.Bool   // the kernel has accepted rules
+	everRefused atomic.Bool
 
-	mu        sync.Mutex
-	kernel    Kernel
-	table     steering.Table
-	tables    int // their number
-	portUse   steering.PortUse
-	lingering network.AddressFilter // as last read
-	unread    network.AddressFilter // addresses to which connections may linger since then
-	failure   string                // of the last request
-	last      bool                  // no other server follows this one, as the last request said
+	mu          sync.Mutex
+	kernel      Kernel
+	table       steering.Table
+	tables      int // their number
+	portUse     steering.PortUse
+	lingering   network.AddressFilter // as last read
+	unread      network.AddressFilter // addresses to which connections may linger since then
+	fault       steering.Fault        // of the last request
+	returnFault steering.Fault
+	judge       steering.Judge
+	speakers    map[chan struct{}]bool // each receives a value when the verdict has changed
+	last        bool                   // no other server follows this one, as the last request said
 
 	packets     steering.Packets // as last read, like connections
 	connections int
@@ -88,44 +100,112 @@ type server struct {
 	count       reading // of connections
 }
 
+func newServer(kernel Kernel, logger log.Logger) *server {
+	signal := func() chan struct{} { return make(chan struct{}, 1) }
+	s := &server{
+		kernel: kernel, logger: logger, speakers: map[chan struct{}]bool{},
+		lost: signal(), egress: signal(), stopped: signal(), unprobed: signal(),
+	}
+	s.judge.Works = kernel.Steers() && kernel.Inherits() // a pause for the first probes would break connections
+	return s
+}
+
+// refusedAll reports whether the kernel has been asked, and has accepted no rules. It does not wait for a request that hangs.
+func (s *server) refusedAll() bool { return s.everRefused.Load() && !s.everWrote.Load() }
+
 func (s *server) serve(ctx context.Context, conn net.Conn) {
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	in, out := json.NewDecoder(bufio.NewReader(conn)), json.NewEncoder(conn)
-	for {
-		var r request
-		if in.Decode(&r) != nil {
-			return
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	context.AfterFunc(ctx, func() { conn.Close() })
+	requests, news := make(chan request), make(chan struct{}, 1)
+	go receiveRequests(ctx, conn, requests)
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.speakers, news)
+	}()
+	for out := json.NewEncoder(conn); ; {
+		message := response{News: true}
+		select {
+		case <-news:
+		case r, open := <-requests:
+			if !open {
+				return
+			}
+			message = s.handle(r, news)
 		}
-		if out.Encode(s.handle(r)) != nil {
+		if out.Encode(message) != nil {
 			return
 		}
 	}
 }
 
-func (s *server) handle(r request) response {
+// receiveRequests passes on the requests of a connection, and closes the channel when that ends.
+func receiveRequests(ctx context.Context, conn net.Conn, requests chan<- request) {
+	defer close(requests)
+	for in := json.NewDecoder(bufio.NewReader(conn)); ; {
+		var r request
+		if in.Decode(&r) != nil {
+			return
+		}
+		select {
+		case requests <- r:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// handle answers a request. From then on, news receives a value when the verdict changes.
+func (s *server) handle(r request, news chan struct{}) response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last = r.Last
+	if r.Ping {
+		return response{}
+	}
+	s.last, s.speakers[news] = r.Last, true
 	answer, err := s.apply(r)
-	interfaces, problem := s.kernel.Return(s.table)
-	answer.Returned.Interfaces = interfaces
-	if problem != nil {
-		answer.Returned.Problem = problem.Error()
-	}
+	answer.Fault, answer.Verdict = faultOf(err), s.verdict()
+	answer.Returned.Interfaces, err = s.kernel.Return(s.table)
+	answer.Returned.Fault = faultOf(err)
 	answer.Flushed = s.kernel.Flushed()
-	if err != nil {
-		answer.Error = err.Error()
-	}
-	if answer.Error != "" && answer.Error != s.failure { // speakers repeat their requests
-		level.Warn(s.logger).Log("msg", "cannot distribute connections: this node serves what reaches it", "err", err)
-	}
-	if answer.Error == "" && s.failure != "" {
-		level.Info(s.logger).Log("msg", "this node distributes connections now")
+	s.noteFaults(answer)
+	return answer
+}
+
+// noteFaults remembers the faults of an answer, and logs their changes. Speakers repeat their requests.
+func (s *server) noteFaults(answer response) {
+	switch fault := answer.Fault; {
+	case fault == s.fault || fault == disabled:
+	case fault.Exists():
+		level.Warn(s.logger).Log("msg", "cannot steer: this node serves what reaches it", "reason", fault.Reason, "err", fault)
+	default:
+		level.Info(s.logger).Log("msg", "the kernel accepts the rules for steering now")
 		idle.Notify(s.stopped)
 	}
-	s.failure = answer.Error
-	return answer
+	switch fault := answer.Returned.Fault; {
+	case fault == s.returnFault:
+	case fault.Exists():
+		level.Warn(s.logger).Log("msg", "no return path: answers follow the routes of this node", "reason", fault.Reason, "err", fault)
+	case len(answer.Returned.Interfaces) > 0:
+		level.Info(s.logger).Log("msg", "answers leave by the way that the requests came now")
+	}
+	s.fault, s.returnFault = answer.Fault, answer.Returned.Fault
+	if !s.fault.Exists() || len(answer.Returned.Interfaces) > 0 {
+		s.everWrote.Store(true)
+	} else if s.fault != disabled || s.returnFault.Exists() {
+		s.everRefused.Store(true)
+	}
+}
+
+var disabled = steering.Fault{Reason: v1beta1.ReasonDisabled, Message: "its container runs with --steer-connections=false"}
+
+// faultOf returns the Fault that an error is. One without a known cause gets a general reason.
+func faultOf(err error) (f steering.Fault) {
+	if err != nil && !errors.As(err, &f) {
+		f = steering.Fault{Reason: v1beta1.ReasonPacketFilterNotChanged, Message: err.Error()}
+	}
+	return f
 }
 
 // leave removes the rules unless another server needs them.
@@ -136,6 +216,7 @@ func (s *server) leave() error {
 		return nil
 	}
 	level.Info(s.logger).Log("msg", "this container is removed from the node: removing its nftables tables")
+	s.table = steering.Table{} // so that probes on their way write no rules again
 	return s.kernel.Remove()
 }
 
@@ -145,9 +226,12 @@ func (s *server) apply(r request) (answer response, err error) {
 		if r.Table != nil {
 			s.table = *r.Table
 		}
-		return response{Off: true}, nil
+		return answer, disabled
 	}
 	renew := r.Table == nil
+	if renew || !probedAlike(s.table, *r.Table) {
+		idle.Notify(s.unprobed) // it waits for the lock
+	}
 	if !renew {
 		if r.Table.Lacks(s.table) {
 			idle.Notify(s.lost)
@@ -165,8 +249,8 @@ func (s *server) apply(r request) (answer response, err error) {
 	if renew && s.tables == 0 { // the speaker only says that it leaves
 		return answer, nil
 	}
-	if !renew || s.failure != "" || s.renew() != nil {
-		err = s.kernel.Apply(s.table)
+	if !renew || s.fault.Exists() || s.renew() != nil {
+		err = s.applyTable()
 	}
 	if renew {
 		answer.Packets = s.packets

@@ -25,7 +25,6 @@ type Driver struct {
 	tried   bool            // which expressions the kernel has
 	applied steering.Table  // the last one
 	tables  []ruleset.Table // for applied; nil if the kernel does not have them
-	probe   probe           // see blocked
 }
 
 // manySets is the number of sets of serving nodes from which their change takes much longer than to bypass a dead node.
@@ -33,8 +32,8 @@ const manySets = 4
 
 func (d *Driver) name() string { return cmp.Or(d.Table, "herald") }
 
-// Apply changes the kernel's tables to match a Table, in one transaction. After an error, they are unchanged. The first
-// call replaces the tables of earlier processes.
+// Apply changes the kernel's tables to match a Table. Each packet meets either the old rules or the new ones, except that
+// nodes that are gone may be bypassed first. The first call replaces the tables of earlier processes.
 func (d *Driver) Apply(t steering.Table) (err error) {
 	if d.tables != nil && len(t.Sets) > manySets && t.Lacks(d.applied) {
 		_ = d.applier.Apply(rules.Bypassing(d.tables, d.applied, t)...) // the next Apply reports an error that lasts
@@ -51,11 +50,17 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 	}
 	tables := rules.Steering(d.name(), t, d.kernel, time.Now().Add(d.Lasting))
 	if err := d.applier.Apply(tables...); err != nil {
-		return err
+		return explain(err, rules.SteeringRequirements(d.kernel))
 	}
 	before := d.applied
 	d.applied, d.tables = t, tables
 	return conntrack.TranslateAgain(before, t)
+}
+
+// Inherits reports whether the kernel steers with the tables of an earlier process.
+func (d *Driver) Inherits() bool {
+	has, _ := netfilter.HasChain(ruleset.Table{Family: ruleset.IPv4, Name: d.name()}, rules.SearchChain) // Apply reports errors
+	return has
 }
 
 // Renew extends the time for which the rules work. It returns an error if they must be applied again.
@@ -76,7 +81,7 @@ func (d *Driver) Renew() error {
 // Packets returns how many packets the rules have sent to each node: those that the node serves, and those of
 // connections that this node does not know.
 func (d *Driver) Packets() (steering.Packets, error) {
-	p := steering.Packets{Steered: map[string]uint64{}, PassedOn: map[string]uint64{}, Blocked: d.blocked(time.Now())}
+	p := steering.Packets{Steered: map[string]uint64{}, PassedOn: map[string]uint64{}}
 	for _, t := range d.tables {
 		counters, err := netfilter.Packets(t)
 		if err != nil {

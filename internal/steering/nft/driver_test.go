@@ -234,6 +234,11 @@ func (c *cluster) table(n string) steering.Table {
 		}
 	}
 	t.Links = []steering.Link{management, lan}
+	next := slices.Index(c.nodes, n) + 1
+	for _, v4 := range []bool{true, false} {
+		others := without(slices.Concat(c.nodes[next:], c.nodes[:next]), n)
+		t.Neighbors = append(t.Neighbors, steering.Neighbors{Way: steering.Way{Interface: lan.Interface, IPv4: v4}, Nodes: others})
+	}
 	return t
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/netfilter"
 	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/steering"
@@ -24,26 +25,40 @@ func tryExpressions(k rules.Kernel) (rules.Kernel, error) {
 		}
 	}
 	if err != nil {
-		return k, fmt.Errorf("nftables cannot copy packets (kernel options NFT_DUP_IPV4, or NFT_COMPAT and NETFILTER_XT_TARGET_TEE): %w",
-			err)
+		return k, Explain(fmt.Errorf("try to copy packets: %w", err))
 	}
 	k.NoRandom = netfilter.Try(rules.TryRandom()) != nil
 	return k, nil
 }
 
+// Explain returns a steering.Fault that names the option if the kernel lacks one for steering, and otherwise err.
+func Explain(err error) error { return explain(err, rules.SteeringRequirements(rules.Kernel{})) }
+
+func explain(err error, requirements []rules.Requirement) error {
+	// These are the kernel's answers for an expression, a hook, a family and a netlink protocol that it does not know.
+	unknown := []error{unix.ENOENT, unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT, unix.EINVAL}
+	for _, r := range requirements {
+		refused := netfilter.Try(r.Trial)
+		if slices.ContainsFunc(unknown, func(errno error) bool { return errors.Is(refused, errno) }) {
+			return steering.Fault{Reason: v1beta1.ReasonKernelOptionMissing, Message: "the kernel lacks the option " + r.Option}
+		}
+	}
+	return err
+}
+
 // withInterfaces adds to k the interfaces of the links and of the default routes.
 func withInterfaces(k rules.Kernel, links []steering.Link) (rules.Kernel, error) {
-	all, err := netmon.Interfaces()
-	if err != nil {
-		return k, err
-	}
 	k.Interfaces, k.Uplinks = map[string]int{}, netmon.AllUplinks()
+	names := slices.Clone(k.Uplinks)
+	for _, l := range links {
+		names = append(names, l.Interface)
+	}
+	all, err := netmon.Named(names)
 	for _, i := range all {
-		isLink := slices.ContainsFunc(links, func(l steering.Link) bool { return l.Interface == i.Name })
-		if !i.Port && (isLink || slices.Contains(k.Uplinks, i.Name)) {
+		if !i.Port {
 			k.Interfaces[i.Name] = i.Index
 		}
 	}
 	k.Uplinks = slices.DeleteFunc(k.Uplinks, func(name string) bool { return k.Interfaces[name] == 0 })
-	return k, nil
+	return k, err
 }

@@ -2,93 +2,130 @@ package nft
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/netfilter"
+	"heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/rules"
 )
 
-const (
-	// probeInterval is the time between two probes of the loopback interface.
-	probeInterval = time.Minute
-	// probeTimeout is how long a packet may take through the loopback interface, which a busy node delays.
-	probeTimeout = 500 * time.Millisecond
-)
+// probeTimeout is how long a probe may take. Only kernels handle it, so it mostly takes less than a millisecond. Four of these
+// outlast the second after which TCP repeats a packet.
+const probeTimeout = 300 * time.Millisecond
 
-// probe sends packets through the loopback interface, as a search does, because firewalls may drop them there.
-type probe struct {
-	next time.Time
-	lost string // the result of the last one
-}
-
-// blocked returns an applied address to which this node can pass no packets on, or an empty text if there is none or the probe fails.
-func (d *Driver) blocked(now time.Time) string {
-	if len(d.applied.Addresses) > 0 && !now.Before(d.probe.next) {
-		d.probe = probe{next: now.Add(probeInterval)}
-		if lost, err := d.sendProbes(); err == nil && lost != "" {
-			d.probe = probe{lost: lost} // the next call probes again
+// Probe sends a round of probes through the tables that Apply has written for a Table. It takes a second if they are lost. Unlike
+// the other methods, it can run at the same time as these.
+func (d *Driver) Probe(t steering.Table) (o steering.Outcome, err error) {
+	var probers []prober
+	for _, addr := range t.ProbeAddresses() {
+		p := prober{d.name(), addr}
+		switch o.Fault, err = p.probeSelf(); {
+		case errors.Is(err, errNoRoute):
+		case err != nil || o.Fault.Exists():
+			return o, err
+		default:
+			probers = append(probers, p)
 		}
 	}
-	return d.probe.lost
-}
-
-// sendProbes sends a packet to one address of each IP version, and returns the first that does not arrive on the loopback interface.
-func (d *Driver) sendProbes() (lost string, err error) {
-	addresses := map[bool]netip.Addr{} // by whether it is IPv4
-	for addr := range d.applied.Addresses {
-		addresses[addr.Is4()] = addr
-	}
-	name := d.name() + "-probe"
-	tables := rules.Probe(name, d.kernel)
-	var applier netfilter.Applier
-	if err := applier.Apply(tables...); err != nil {
-		return "", err
-	}
-	defer func() { err = errors.Join(err, applier.Apply(rules.Absent(name)...)) }()
-	arrived := func() (uint64, error) {
-		packets, err := netfilter.Packets(tables[0])
-		return packets[rules.ProbeCounter], err
-	}
-	for _, addr := range addresses {
-		before, err := arrived()
-		if err != nil {
-			return "", err
-		}
-		if err := sendProbe(addr, rules.ProbePriority(name)); err != nil {
-			continue // this node has no route for this IP version, so that nothing is known
-		}
-		for sent, is := time.Now(), before; is == before; time.Sleep(time.Millisecond) {
-			if time.Since(sent) > probeTimeout {
-				return addr.String(), nil
+	for _, p := range probers {
+		for i, n := range t.Neighbors {
+			if n.IPv4 != p.to.Is4() {
+				continue
 			}
-			if is, err = arrived(); err != nil {
-				return "", err
+			if returned, err := p.probeNeighbors(i, len(n.Nodes)); err != nil || !returned {
+				o.Lost = &n
+				return o, err
 			}
+			o.Returned = append(o.Returned, n.Way)
 		}
 	}
-	return "", nil
+	return o, nil
 }
 
-// sendProbe sends the first packet of a connection. The tables of rules.Probe let it leave the node through no other interface.
-func sendProbe(to netip.Addr, priority uint32) error {
-	var address unix.Sockaddr = &unix.SockaddrInet4{Port: 80, Addr: [4]byte(to.AsSlice()[:4])}
-	domain := unix.AF_INET
-	if to.Is6() {
-		address, domain = &unix.SockaddrInet6{Port: 80, Addr: to.As16()}, unix.AF_INET6
+// prober sends probes to one address.
+type prober struct {
+	name string // of the tables
+	to   netip.Addr
+}
+
+func (p prober) ipTable() ruleset.Table {
+	if p.to.Is4() {
+		return ruleset.Table{Family: ruleset.IPv4, Name: p.name}
 	}
-	socket, err := unix.Socket(domain, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	return ruleset.Table{Family: ruleset.IPv6, Name: p.name}
+}
+
+// probeSelf returns why packets do not leave this node as the rules say.
+func (p prober) probeSelf() (none steering.Fault, err error) {
+	enteredBefore, err := netfilter.Counter(p.ipTable(), rules.ProbeEntered)
 	if err != nil {
-		return err
+		return none, err
 	}
-	defer unix.Close(socket)
-	if err := unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_PRIORITY, int(priority)); err != nil {
-		return err
+	returned, err := p.try(p.ipTable(), rules.ProbeReturned, func(int) uint16 { return rules.LoopPort(p.name) })
+	if err != nil {
+		return none, err
 	}
-	if err := unix.Connect(socket, address); !errors.Is(err, unix.EINPROGRESS) {
-		return err
+	if !returned {
+		if entered, err := netfilter.Counter(p.ipTable(), rules.ProbeEntered); entered != enteredBefore || err != nil {
+			return skipsWrites("the TTL"), err
+		}
+		const format = "a firewall on this node drops packets to %s on the loopback interface, through which they are passed on"
+		return steering.Fault{Reason: v1beta1.ReasonLoopbackBlocked, Message: fmt.Sprintf(format, p.to)}, nil
 	}
-	return nil
+	netdev := ruleset.Table{Family: ruleset.Netdev, Name: p.name}
+	rewritten, err := p.try(netdev, rules.ProbeRewritten, func(int) uint16 { return rules.SelfPort(p.name) })
+	if err != nil || rewritten {
+		return none, err
+	}
+	return skipsWrites("the MAC addresses"), nil
+}
+
+func skipsWrites(what string) steering.Fault {
+	message := "the kernel accepts the rules, but does not change " + what + " of packets as they say"
+	return steering.Fault{Reason: v1beta1.ReasonKernelSkipsWrites, Message: message}
+}
+
+// probeNeighbors reports whether a probe comes back from one of the nodes in Table.Neighbors at an index.
+func (p prober) probeNeighbors(index, nodes int) (bool, error) {
+	return p.try(p.ipTable(), rules.ProbeReturned, func(try int) uint16 { return rules.NeighborPort(p.name, index, try%nodes) })
+}
+
+// try sends one probe after the other, and reports whether a counter has counted one.
+//
+// In the end, it waits until the kernel has repeated the first one. If a neighbor shares this kernel, as with kind, Linux 5.10 skips
+// its copy during a system call that has made one. A repetition comes from a timer.
+func (p prober) try(t ruleset.Table, counter string, port func(try int) uint16) (bool, error) {
+	before, err := netfilter.Counter(t, counter)
+	if err != nil {
+		return false, err
+	}
+	for try := range steering.MaxNeighbors {
+		to := netip.AddrPortFrom(p.to, port(try))
+		socket, err := packet{kind: unix.SOCK_STREAM, from: rules.Foreign(to.Addr().Is4()), to: to, ttl: rules.ProbeTTL}.send()
+		if err != nil {
+			return false, err
+		}
+		defer unix.Close(socket)
+		if counted, err := waitForCount(t, counter, before); counted || err != nil {
+			return counted, err
+		}
+	}
+	return waitForCount(t, counter, before)
+}
+
+// waitForCount reports whether a counter changes within probeTimeout.
+func waitForCount(t ruleset.Table, counter string, before uint64) (bool, error) {
+	for pause := probeTimeout >> 10; pause < probeTimeout; pause *= 2 { // the pauses add up to probeTimeout
+		time.Sleep(pause)
+		if now, err := netfilter.Counter(t, counter); now != before || err != nil {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }

@@ -1,8 +1,11 @@
 package nft
 
 import (
-	"slices"
+	"errors"
+	"net/netip"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/netfilter"
 	"heraldlb.io/herald/internal/netmon"
@@ -18,28 +21,83 @@ type Return struct {
 	Lasting time.Duration
 
 	applier netfilter.Applier
-	ways    []rules.Way // of the kernel's table
+	ways    []rules.Way // by which answers leave
+	broken  bool        // the last probe has not arrived
+	probed  time.Time
 }
 
-// Apply changes the kernel's table to match a steering.Table. It must be called again and again, because the rules expire, and because the default
-// routes change. What the kernel remembers outlives changes and this process.
+// returnProbeInterval limits the probes while one Table follows the other.
+const returnProbeInterval = time.Second
+
+// Apply changes the kernel's table to match a steering.Table, and probes it. It must be called again and again, because the rules
+// expire, and because the default routes change. What the kernel remembers outlives changes and this process.
 func (r *Return) Apply(t steering.Table) (err error) {
 	var ways []rules.Way
-	if len(t.Return.Interfaces) > 0 && len(t.Returned()) > 0 {
+	if r.ways = nil; len(t.Return.Interfaces) > 0 && len(t.Returned()) > 0 {
 		if ways, err = waysOf(t.Return.Interfaces); err != nil {
 			return err
 		}
 	}
-	table := rules.ReturnPath(t, ways, time.Now().Add(r.Lasting))
-	r.ways = nil
-	err = r.applier.Apply(table)
-	if err == nil && !table.Absent() {
-		r.ways = ways
+	table, err := r.write(t, ways)
+	if err != nil || table.Absent() {
+		return err
 	}
-	return err
+	if time.Since(r.probed) >= returnProbeInterval {
+		if changed, err := r.probe(table); err != nil {
+			return err
+		} else if changed {
+			if _, err := r.write(t, ways); err != nil {
+				return err
+			}
+		}
+	}
+	if r.broken {
+		return skipsWrites("the interface or the MAC addresses")
+	}
+	r.ways = ways
+	return nil
 }
 
-// Interfaces returns the interfaces of the table, or nothing if there is no table.
+func (r *Return) write(t steering.Table, ways []rules.Way) (ruleset.Table, error) {
+	t.Return.Withheld = r.broken
+	table := rules.ReturnPath(t, ways, time.Now().Add(r.Lasting))
+	if err := r.applier.Apply(table); err != nil {
+		return table, explain(err, rules.ReturnRequirements())
+	}
+	return table, nil
+}
+
+// probe sends a probe of each IP version through the table, and reports whether that has changed r.broken. A probe that does not
+// get to the table shows nothing: a firewall may drop it, or the router may be unknown. The table handles one that does at once.
+func (r *Return) probe(table ruleset.Table) (changed bool, err error) {
+	r.probed = time.Now()
+	before, err := netfilter.Packets(table)
+	if err != nil {
+		return false, err
+	}
+	const discard = 9
+	for _, v4 := range []bool{true, false} {
+		to := netip.AddrPortFrom(rules.Foreign(v4), discard)
+		probe := packet{kind: unix.SOCK_DGRAM, to: to, ttl: 1, priority: rules.ReturnProbePriority}
+		if socket, err := probe.send(); err == nil {
+			unix.Close(socket)
+		} else if !errors.Is(err, errNoRoute) {
+			return false, err
+		}
+	}
+	// A probe that has waited for its router can pass while the counters are read. In this order, it does not seem lost.
+	sent, errSent := netfilter.Counter(table, rules.ReturnProbeSent)
+	arrived, errArrived := netfilter.Counter(table, rules.ReturnProbeArrived)
+	sent, arrived = sent-before[rules.ReturnProbeSent], arrived-before[rules.ReturnProbeArrived]
+	if err := errors.Join(errSent, errArrived); err != nil || sent == 0 {
+		return false, err
+	}
+	was := r.broken
+	r.broken = arrived < sent
+	return r.broken != was, nil
+}
+
+// Interfaces returns the interfaces by which answers leave, or nothing if they follow the routes.
 func (r *Return) Interfaces() (names []string) {
 	for _, w := range r.ways {
 		names = append(names, w.Name)
@@ -52,20 +110,15 @@ func (r *Return) Remove() error { return r.Apply(steering.Table{}) }
 
 // waysOf returns the interfaces by which requests come, which are given, and those of the default routes, by which answers leave.
 func waysOf(entries []string) (out []rules.Way, err error) {
-	names := append(netmon.AllUplinks(), entries...)
-	if slices.Sort(names); len(slices.Compact(slices.Clone(names))) < 2 {
-		return nil, nil
+	all, err := netmon.Named(append(netmon.AllUplinks(), entries...))
+	if len(all) < 2 { // the addresses can be thousands
+		return nil, err
 	}
-	all, err := netmon.Interfaces()
 	for _, i := range all {
-		if !slices.Contains(names, i.Name) || !i.MAC.IsUnicast() || i.Port { // tunnels have no routers with MAC addresses
-			continue
+		if i.MAC.IsUnicast() && !i.Port { // tunnels have no routers with MAC addresses
+			device := ruleset.Interface{Name: i.Name, Index: i.Index}
+			out = append(out, rules.Way{Interface: device, MAC: i.MAC, MTU: i.MTU, Addresses: i.Addresses()})
 		}
-		w := rules.Way{Interface: ruleset.Interface{Name: i.Name, Index: i.Index}, MAC: i.MAC}
-		for _, a := range i.Addresses() {
-			w.Subnets = append(w.Subnets, a.Masked())
-		}
-		out = append(out, w)
 	}
 	return out, err
 }

@@ -6,11 +6,16 @@ import (
 	"net"
 	"time"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/netfilter"
 	"heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
 )
 
-var errNoProxy = errors.New("the packet filter has no rules of kube-proxy: if eBPF replaces it, as with Cilium or Calico, packets do not get that far. See docs/steering.md")
+var errNoProxy = steering.Fault{
+	Reason:  v1beta1.ReasonNoKubeProxy,
+	Message: "the packet filter has no rules of kube-proxy: if eBPF replaces it, as with Cilium or Calico, packets do not get that far",
+}
 
 // rewriteInterval is the maximum time between two complete writes of kube-proxy's rules. Rules that are missing for
 // longer were removed on purpose.

@@ -76,8 +76,10 @@ func (b *builder) verdicts(name string, v version, all iter.Seq[netip.Addr], ver
 }
 
 // count returns a statement that counts the packets to a node.
-func (b *builder) count(node string) Count {
-	name := Counter(node)
+func (b *builder) count(node string) Count { return b.counter(Counter(node)) }
+
+// counter adds a counter, and returns the statement that counts with it.
+func (b *builder) counter(name string) Count {
 	if b.isNew("counter", name) {
 		b.Counters = append(b.Counters, name)
 	}

@@ -34,8 +34,8 @@ var (
 	deadline   = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	kernel     = Kernel{Interfaces: map[string]int{"eth0": 10, "eth1": 11}, Uplinks: []string{"eth0"}}
 	ways       = []Way{
-		{ruleset.Interface{Name: "eth0", Index: 10}, macOf(0, 1), []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}},
-		{ruleset.Interface{Name: "eth1", Index: 11}, macOf(1, 1), []netip.Prefix{netip.MustParsePrefix("2001:db8:2::/64")}},
+		{ruleset.Interface{Name: "eth0", Index: 10}, macOf(0, 1), 9000, []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}},
+		{ruleset.Interface{Name: "eth1", Index: 11}, macOf(1, 1), 1500, []netip.Prefix{netip.MustParsePrefix("2001:db8:2::11/64")}},
 	}
 )
 
@@ -51,6 +51,7 @@ func threeNodes() steering.Table {
 		Self: "n1", Nodes: []string{"n1", "n2", "n3"}, Links: []steering.Link{link},
 		Addresses: map[netip.Addr]string{vip4: steering.EntryNode, vip4.Next(): steering.EntryNode, vip6: steering.EntryNode},
 		Searches:  []steering.Search{{Addresses: []netip.Addr{vip4, vip6}, Ask: []string{"n2", "n3"}}},
+		Neighbors: []steering.Neighbors{{Way: steering.Way{Interface: "eth0", IPv4: true}, Nodes: []string{"n2", "n3"}}},
 	}
 }
 
@@ -79,11 +80,13 @@ func withEgress() steering.Table {
 // examples are the tables of each file in testdata.
 func examples() map[string][]ruleset.Table {
 	own := map[netip.Addr]netip.Addr{vip4: netip.MustParseAddr("192.0.2.11"), vip6: netip.MustParseAddr("2001:db8:1::11")}
+	withoutRules := threeNodes()
+	withoutRules.Links[0].Peers[1].NoRules = true
 	return map[string][]ruleset.Table{
 		"entry-node":    Steering("herald", threeNodes(), kernel, deadline),
 		"all-nodes":     Steering("herald", allNodes(), kernel, deadline),
 		"egress":        Steering("herald", withEgress(), kernel, deadline),
-		"return-path":   {ReturnPath(threeNodes(), ways, deadline)},
+		"return-path":   {ReturnPath(withoutRules, ways, deadline)},
 		"control-plane": Redirect("herald-control-plane", own, false),
 	}
 }
@@ -209,7 +212,7 @@ func TestDocumentationShowsTheRules(t *testing.T) {
 	const path = "../../../docs/steering.md"
 	var chains []string
 	for _, c := range examples()["entry-node"][1].Chains {
-		if c.Name != "to-n3" {
+		if c.Name != "to-n3" && !strings.HasPrefix(c.Name, "probe") {
 			chains = append(chains, strings.ReplaceAll(c.String(), "\t", "  "))
 		}
 	}

@@ -1,39 +1,130 @@
 package rules
 
-import . "heraldlb.io/herald/internal/ruleset"
+import (
+	"net/netip"
 
-// ProbeCounter counts the probes that arrive on the loopback interface.
-const ProbeCounter = "arrived"
+	"heraldlb.io/herald/internal/network"
+	. "heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
+)
 
-// ProbePriority returns the priority that identifies the probes for the tables of a name.
-func ProbePriority(name string) uint32 { return firstPriority(name) }
+// A probe is a TCP packet from Foreign to an address of a Service. Like a packet in a search, it is copied to the loopback
+// interface. Its port says where it goes from there, and counters show how far it has come:
+//
+//	LoopPort      ──> prerouting (ProbeEntered), which changes its TTL (ProbeReturned)
+//	SelfPort      ──> netdev table, which changes its MAC addresses ──> loopback interface (ProbeRewritten)
+//	NeighborPort  ──> netdev table ──> neighbor, whose rules send it back as in a search ──> prerouting (ProbeReturned)
+//
+// No probe is copied twice by the tables of its IP version. Linux 5.10 would skip the second copy.
+const (
+	ProbeEntered   = "probes-entered"   // in the table of the IP version
+	ProbeReturned  = "probes-returned"  // likewise
+	ProbeRewritten = "probes-rewritten" // in the netdev table
+)
 
-// Probe returns tables that copy probes to the loopback interface, like the packets of a search, and count and drop them there.
-// The first one has the counter.
-func Probe(name string, k Kernel) []Table {
-	const beforeOthers, beforeConntrack = beforeTracking - 10, -310
-	isProbe := NewRule(Is(Priority, Class(ProbePriority(name))))
-	tables := []Table{{Family: Netdev, Name: name, Counters: []string{ProbeCounter}, Chains: []Chain{{
-		Name:  "probe",
-		Hook:  Hook{Type: Filter, At: Ingress, Device: Loopback, Priority: beforeOthers},
-		Rules: []Rule{isProbe.Then(Count{Counter: ProbeCounter}, Drop)},
-	}}}}
-	for _, v := range versions {
-		tables = append(tables, Table{Family: v.family, Name: name, Chains: []Chain{{
-			Name:  "probe",
-			Hook:  Hook{Type: Filter, At: Output, Priority: beforeConntrack},
-			Rules: []Rule{isProbe.Then(IsNot(OutputInterface, Loopback.Value()), v.toLoopback(k), Drop)},
-		}}})
+// ProbeTTL is the TTL with which a probe is sent.
+const ProbeTTL = askTTL
+
+// Foreign returns an address that no host has: the dummy address of IPv4 (RFC 7600), or one from the dummy prefix of IPv6 (RFC 9780).
+func Foreign(v4 bool) netip.Addr {
+	if v4 {
+		return netip.AddrFrom4([4]byte{192, 0, 0, 8})
 	}
-	return tables
+	return netip.MustParseAddr("100:0:0:1::1")
 }
 
-// TryCopy returns a table that the kernel accepts only if it can copy packets in this way.
-func TryCopy(k Kernel) Table { return trial(four.toLoopback(k)) }
+func (v version) foreign() Value { return Address(Foreign(v == four)) }
 
-// TryRandom returns a table that the kernel accepts only if rules can use random numbers.
-func TryRandom() Table { return trial(Is(Random{Modulus: 2}, Number(0))) }
+// probePorts is how many ports belong to the tables of one name. That is enough for 255 links.
+const probePorts = 2048
 
-func trial(s Statement) Table {
-	return Table{Family: IPv4, Name: "herald-try", Chains: []Chain{{Name: "trial", Rules: []Rule{NewRule(s)}}}}
+// LoopPort returns the first port of the probes for the tables of a name.
+func LoopPort(name string) uint16 {
+	const first, blocks = 1 << 15, 1 << 15 / probePorts
+	return uint16(first + firstPriority(name)/priorities%blocks*probePorts)
+}
+
+// SelfPort returns the second one.
+func SelfPort(name string) uint16 { return LoopPort(name) + 1 }
+
+// NeighborPort returns the port of the probe to one of the nodes in one of steering.Table.Neighbors, by their indices.
+func NeighborPort(name string, neighbors, node int) uint16 {
+	return SelfPort(name) + uint16(1+neighbors*steering.MaxNeighbors+node)
+}
+
+// ownPath leads back to this node, through the loopback interface. Its MAC addresses are arbitrary.
+func (n node) ownPath() path {
+	return path{
+		Peer:     steering.Peer{MAC: network.MAC{2, 5: 1}},
+		link:     steering.Link{Interface: Loopback.Name, MAC: network.MAC{2, 5: 2}},
+		priority: Class(firstPriority(n.name) + priorities - 1),
+	}
+}
+
+// ownProbes returns the rules that send a probe on ownPath, and count it when it arrives as it should.
+func (s steer) ownProbes() []Rule {
+	p := s.ownPath()
+	send := s.chain("probe-to-self", func() []Rule { return []Rule{s.rewrite(p, Loopback)} })
+	arrive := s.chain("probe-from-self", func() (rules []Rule) {
+		for _, v := range versions {
+			isOwn := NewRule(Is(v.source, v.foreign()), Is(TCPDestinationPort, Uint16(SelfPort(s.name))))
+			rules = append(rules, isOwn.Then(s.counter(ProbeRewritten), Drop))
+		}
+		return rules
+	})
+	return []Rule{
+		NewRule(Is(Priority, p.priority), Goto(send)),
+		NewRule(hasMACs(p.link.MAC, p.MAC), Goto(arrive)),
+	}
+}
+
+func hasMACs(from, to network.MAC) Match { return Is(RawMACs, Raw(append(to[:], from[:]...)...)) }
+
+// addProbes adds the chains for probes. They come before connection tracking and before all firewalls. What these do with a
+// packet on its way through the loopback interface counts, and what they do with a packet from Foreign does not.
+func (s search) addProbes() {
+	const beforeOthers = -450
+	first := LoopPort(s.node.name)
+	ports := Between{Field: TCPDestinationPort, First: Uint16(first), Last: Uint16(first + probePorts - 1)}
+	isProbe := NewRule(Is(s.source, s.foreign()), ports)
+	s.hook("probes-out", Hook{Type: Filter, At: Output, Priority: beforeOthers}, func() []Rule {
+		isOwn := isProbe.Then(Is(s.ttl, Uint8(ProbeTTL))) // those of other nodes pass here on their way back
+		return []Rule{isOwn.Then(Goto(s.chain("probe-leaves", s.probeLeaves)))}
+	})
+	s.hook("probes-in", Hook{Type: Filter, At: Prerouting, Priority: beforeOthers}, func() []Rule {
+		return []Rule{isProbe.Then(Goto(s.chain("probe-arrives", s.probeArrives)))}
+	})
+}
+
+func (s search) probeLeaves() []Rule {
+	paths := s.set(Set{Name: "probed", Key: Concat{TCPDestinationPort}, Data: Priority}, s.probed)
+	return []Rule{
+		NewRule(Assign{Field: Priority, To: Mapped{Key: TCPDestinationPort, Map: paths}}),
+		NewRule(IsNot(OutputInterface, Loopback.Value()), s.toLoopback(s.kernel), Drop),
+	}
+}
+
+func (s search) probeArrives() []Rule {
+	loops := NewRule(Is(InputInterface, Loopback.Value()), Is(TCPDestinationPort, Uint16(LoopPort(s.node.name))))
+	return []Rule{
+		loops.Then(s.counter(ProbeEntered), s.setTTL(backTTL)),
+		s.question().Because("the probe of another node"),
+		NewRule(s.ttlBetween(backTTL, unsureTTL), s.counter(ProbeReturned)),
+		NewRule(Drop),
+	}
+}
+
+// probed returns the priority of the path for each port of a probe.
+func (s search) probed() []Element {
+	out := []Element{{Key: Uint16(SelfPort(s.node.name)), Data: s.ownPath().priority}}
+	for i, n := range s.Neighbors {
+		for j, node := range n.Nodes {
+			for _, p := range s.paths[node] {
+				if p.link.Interface == n.Interface && n.IPv4 == (s.version == four) {
+					out = append(out, Element{Key: Uint16(NeighborPort(s.node.name, i, j)), Data: p.priority})
+				}
+			}
+		}
+	}
+	return out
 }

@@ -27,11 +27,15 @@ const maxHops = 1 << 18
 
 const beforeSteering = -600
 
+const returnTable = "herald-return"
+
 // Way is an interface by which requests come or answers leave.
 type Way struct {
 	Interface
-	MAC     network.MAC
-	Subnets []netip.Prefix // of clients on the link
+	MAC network.MAC
+	MTU int
+	// Addresses are those of this node, with the prefixes of the clients on the link.
+	Addresses []netip.Prefix
 }
 
 // ReturnPath returns the table that makes answers leave by the way that the requests came. It is absent if there is only one way.
@@ -41,16 +45,20 @@ type Way struct {
 //	packet from an address, about to leave ──> answer: if the request came by another way, send the packet to its hop
 //	packet from an address, sent by another node ──> relay: the same. This node has steered the request there
 func ReturnPath(t steering.Table, ways []Way, deadline time.Time) Table {
-	b := newBuilder(Netdev, "herald-return", deadline)
+	b := newBuilder(Netdev, returnTable, deadline)
 	addresses := t.Returned()
 	if len(ways) < 2 || len(addresses) == 0 {
 		return b.Table
 	}
+	if t.Return.Withheld {
+		addresses = nil
+	}
 	var paths []returnPath
 	for _, v := range versions {
-		paths = append(paths, returnPath{b, v, ways, b.addresses("addresses"+v.name, v, slices.Values(addresses)), t.HasEarlierRules()})
+		returned := b.addresses("addresses"+v.name, v, slices.Values(addresses))
+		paths = append(paths, returnPath{b, v, ways, returned, t.HasEarlierRules(), macsWithoutRules(t)})
 	}
-	for _, w := range ways {
+	for at, w := range ways {
 		b.hook(identifier("in", w.Name), Hook{Type: Filter, At: Ingress, Device: w.Interface, Priority: beforeSteering}, func() []Rule {
 			rules := append(untagged(b), NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it"))
 			for _, r := range paths {
@@ -64,10 +72,9 @@ func ReturnPath(t steering.Table, ways []Way, deadline time.Time) Table {
 		b.hook(identifier("out", w.Name), Hook{Type: Filter, At: Egress, Device: w.Interface, Priority: beforeSteering}, func() []Rule {
 			rules := untagged(b)
 			for _, r := range paths {
-				answer := b.chain(r.nameOf("answer", w), func() []Rule { return r.answer(w) })
-				rules = append(rules, NewRule(In(r.source, r.returned), Goto(answer)))
+				rules = append(rules, NewRule(In(r.source, r.returned), Goto(r.answerChain(w))))
 			}
-			return rules
+			return append(rules, returnProbes(b, paths, ways, at))
 		})
 	}
 	return b.Table
@@ -87,8 +94,21 @@ type returnPath struct {
 	*builder
 	version
 	ways     []Way
-	returned string // the set of addresses
-	earlier  bool   // see steering.Table.HasEarlierRules
+	returned string    // the set of addresses
+	earlier  bool      // see steering.Table.HasEarlierRules
+	unable   []Element // the MAC addresses of nodes that would not relay an answer
+}
+
+func macsWithoutRules(t steering.Table) (out []Element) {
+	seen := map[network.MAC]bool{}
+	for _, l := range t.Links {
+		for _, p := range l.Peers {
+			if p.NoRules && !seen[p.MAC] {
+				out, seen[p.MAC] = append(out, Element{Key: Raw(p.MAC[:]...)}), true
+			}
+		}
+	}
+	return out
 }
 
 func (r returnPath) nameOf(kind string, w Way) string { return identifier(kind+r.name, w.Name) }
@@ -137,6 +157,7 @@ func (r returnPath) learn(w Way) []Rule {
 		searching = append(searching, r.ttlBetween(earlierCopyTTL, earlierSearchTTL))
 	}
 	rules := []Rule{NewRule(NotIn(RawSourceMAC, r.alive()), Remember{Change: Add, Set: r.alive(), Key: RawSourceMAC, Timeout: aliveTime})}
+	rules = append(rules, r.learnSegmentSize(w)...)
 	for _, inSearch := range searching {
 		// This node may have received the packet from a client before. If other nodes then replaced the hop, answers would go in a circle.
 		for _, each := range r.ways {
@@ -159,12 +180,20 @@ func (r returnPath) learn(w Way) []Rule {
 	for _, inSearch := range searching {
 		rules = append(rules, NewRule(inSearch, Accept).Because("from a node, and not from a router"))
 	}
-	for _, subnet := range w.Subnets {
-		if r.version.has(subnet.Addr()) {
-			rules = append(rules, NewRule(InPrefix{Field: r.source, Prefix: subnet}, Accept).Because("from a client on the link"))
-		}
+	for _, subnet := range r.subnets(w) {
+		rules = append(rules, NewRule(InPrefix{Field: r.source, Prefix: subnet}, Accept).Because("from a client on the link"))
 	}
 	return append(rules, NewRule(r.replace(r.destination, r.router, w, hopTime)...))
+}
+
+// subnets returns those of a way, each once.
+func (r returnPath) subnets(w Way) (out []netip.Prefix) {
+	for _, a := range w.Addresses {
+		if r.version.has(a.Addr()) && !slices.Contains(out, a.Masked()) {
+			out = append(out, a.Masked())
+		}
+	}
+	return out
 }
 
 // replace returns the statements that make the packet's sender the hop for a key, in the map of only one way.
@@ -181,6 +210,10 @@ func finds(key Expression, hops string, own *Field, w Way) []Statement {
 	return []Statement{Assign{Field: own, To: Mapped{Key: key, Map: hops}}, Assign{Field: own, To: Raw(w.MAC[:]...)}}
 }
 
+func (r returnPath) answerChain(w Way) string {
+	return r.chain(r.nameOf("answer", w), func() []Rule { return r.answer(w) })
+}
+
 // answer returns the rules for packets that are about to leave by a way.
 func (r returnPath) answer(w Way) (rules []Rule) {
 	const sameWay = "the request came by this way"
@@ -189,7 +222,7 @@ func (r returnPath) answer(w Way) (rules []Rule) {
 		rules = append(rules, f.only.Then(finds(f.response, r.hops(f, w), RawSourceMAC, w)...).Then(Accept).Because(sameWay))
 	}
 	otherWays := slices.DeleteFunc(slices.Clone(r.ways), func(o Way) bool { return o.Index == w.Index })
-	rules = append(rules, r.toHop(otherWays)...)
+	rules = slices.Concat(rules, r.tooLarge(w), r.notRelayed(w, otherWays), r.copyToRouter(otherWays), r.toHop(otherWays))
 	rules = append(rules, isAnswer.Then(finds(r.source, r.router(w), RawSourceMAC, w)...).Then(Accept).Because("the last request did"))
 	return append(rules, r.toRouter(otherWays)...)
 }
@@ -201,18 +234,41 @@ func addressTo(key Expression, hops string) Assign {
 	return Assign{Field: RawDestinationMAC, To: Mapped{Key: key, Map: hops}}
 }
 
-// toHop returns the rules that send answers to the hops of their connections.
-func (r returnPath) toHop(ways []Way) (rules []Rule) {
-	tcp, others := r.flows()
+// notRelayed returns the rules that leave an answer on the way w if its hop is a node without rules. That node would take it for
+// the first packet of a connection from the address, and then not translate the client's packets.
+func (r returnPath) notRelayed(w Way, others []Way) (rules []Rule) {
+	if len(r.unable) == 0 {
+		return nil
+	}
+	unable := r.set(Set{Name: "without-rules", Key: Concat{RawSourceMAC}}, func() []Element { return r.unable })
+	tcp, _ := r.flows()
+	for _, o := range others {
+		hop := Assign{Field: RawSourceMAC, To: Mapped{Key: tcp.response, Map: r.hops(tcp, o)}}
+		rules = append(rules, NewRule(hop, In(RawSourceMAC, unable), w.sender(), Accept).Because("its hop would not relay it"))
+	}
+	return append(rules, NewRule(w.sender()))
+}
+
+// copyToRouter returns the rules for answers whose hop may be dead. Only the node that answers copies, so that nothing multiplies.
+func (r returnPath) copyToRouter(ways []Way) (rules []Rule) {
+	tcp, _ := r.flows()
 	for _, w := range ways {
-		rules = append(rules, NewRule(
+		rules = append(rules, isAnswer.Then(
 			addressTo(tcp.response, r.hops(tcp, w)), NotIn(RawDestinationMAC, r.alive()),
 			addressTo(r.source, r.router(w)), In(RawDestinationMAC, r.alive()),
 			w.sender(), Copy{Device: w.Interface},
 		).Because("the hop may be dead while the client is silent: a router that is alive gets a copy"))
-		for _, f := range []flows{tcp, others} {
-			rules = append(rules, f.only.Then(addressTo(f.response, r.hops(f, w)), r.leaveBy(w)))
-		}
+	}
+	return rules
+}
+
+// toHop returns the rules that send answers to the hops of their connections.
+func (r returnPath) toHop(ways []Way) (rules []Rule) {
+	tcp, others := r.flows()
+	for _, w := range ways {
+		rules = append(rules,
+			isAnswer.Then(addressTo(tcp.response, r.hops(tcp, w)), r.leaveBy(w)),
+			others.only.Then(addressTo(others.response, r.hops(others, w)), r.leaveBy(w)))
 	}
 	return rules
 }
@@ -234,12 +290,32 @@ func (r returnPath) leaveBy(w Way) Verdict {
 // relay returns the rules for answers of other nodes.
 func (r returnPath) relay() []Rule {
 	lower := NewRule(Jump(r.chain("lower-ttl"+r.name, r.lowerTTL))).Because("ends a circle of nodes with different memories")
-	return slices.Concat([]Rule{lower}, r.toHop(r.ways), r.toRouter(r.ways))
+	own := NewRule(In(r.destination, r.addresses("own"+r.name, r.version, r.ownAddresses)), Accept).Because("for this node")
+	rules := []Rule{own, lower}
+	for _, w := range r.ways {
+		circles := NewRule(Below(r.ttl, Uint8(circlingTTL+1)), addressTo(r.source, r.router(w)), r.leaveBy(w))
+		rules = append(rules, circles.Because("the hops lead in a circle"))
+	}
+	return slices.Concat(rules, r.toHop(r.ways), r.toRouter(r.ways))
 }
+
+func (r returnPath) ownAddresses(yield func(netip.Addr) bool) {
+	for _, w := range r.ways {
+		for _, a := range w.Addresses {
+			if !yield(a.Addr()) {
+				return
+			}
+		}
+	}
+}
+
+// circlingTTL is that of an answer that is relayed for the third time. Two nodes are each other's hop if one has routed a request
+// back to the other.
+const circlingTTL = 40
 
 // lowerTTL returns rules that lower the TTL in steps, because nft cannot subtract. An answer is relayed once or twice.
 func (r returnPath) lowerTTL() (rules []Rule) {
-	for _, step := range []uint8{56, 48, 40, 32, 16, 8, 4, 2, 1} {
+	for _, step := range []uint8{56, 48, circlingTTL, 32, 16, 8, 4, 2, 1} {
 		rules = append(rules, NewRule(Above(r.ttl, Uint8(step)), r.setTTL(step), Return))
 	}
 	return append(rules, NewRule(Drop))

@@ -2,7 +2,7 @@
 //
 // Steering has three tables. That of the family netdev sees packets before connection tracking and kube-proxy, and forwards
 // those that other nodes serve (steer.go, answers.go). Those of the two IP versions search for connections that this node
-// does not know (search.go), and translate connections of pods (egress.go).
+// does not know (search.go), and translate connections of pods (egress.go). Probes show whether this works (probe.go).
 //
 // The rules have a deadline, after which the node serves all packets that reach it. It is a time of day, so that rules from
 // a saved file have no effect either. Two things have no deadline: a node sends back packets about which it is asked, and

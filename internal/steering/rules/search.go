@@ -65,19 +65,28 @@ func (n node) addSearch(b *builder, v version) {
 			s.paths[p.Node] = append(s.paths[p.Node], p)
 		}
 	}
-	b.hook("prerouting", Hook{Type: Filter, At: Prerouting, Priority: afterTracking}, func() []Rule {
-		unknown := Goto(b.chain("unknown", s.unknown))
+	if !n.Withheld {
+		s.addEntry()
+	}
+	s.addProbes()
+}
+
+// SearchChain is the chain in which searches begin. A node that serves what reaches it does not have it.
+const SearchChain = "prerouting"
+
+func (s search) addEntry() {
+	s.hook(SearchChain, Hook{Type: Filter, At: Prerouting, Priority: afterTracking}, func() []Rule {
+		unknown := Goto(s.chain("unknown", s.unknown))
 		return []Rule{
 			NewRule(AnyFlag{Field: State, Flags: InvalidOrNew}, FlagsDiffer{Field: TCPFlags, From: SYN, Among: SYNACK}, unknown),
-			NewRule(AnyFlag{Field: State, Flags: Invalid}, Is(Transport, v.icmp), unknown).Because("an error about a connection"),
+			NewRule(AnyFlag{Field: State, Flags: Invalid}, Is(Transport, s.icmp), unknown).Because("an error about a connection"),
 		}
 	})
 }
 
 // unknown returns the rules for packets of connections that this node does not know.
 func (s search) unknown() []Rule {
-	peers := s.set(Set{Name: "peers", Key: Concat{EtherSource}}, func() []Element { return s.byMAC(nil) })
-	asked := NewRule(Is(s.ttl, Uint8(askTTL)), In(EtherSource, peers), Goto(s.chain("asked", s.asked)))
+	asked := s.question()
 	deadline := s.untilDeadline()
 	searches := map[netip.Addr]Verdict{}
 	for _, one := range s.Searches {
@@ -95,6 +104,12 @@ func (s search) unknown() []Rule {
 		return Accept
 	})
 	return []Rule{asked, deadline, NewRule(VerdictMap{Key: s.destination, Map: addresses}).Because("accept: no other node holds it")}
+}
+
+// question returns the rule for a packet about which another node asks.
+func (s search) question() Rule {
+	peers := s.set(Set{Name: "peers", Key: Concat{EtherSource}}, func() []Element { return s.byMAC(nil) })
+	return NewRule(Is(s.ttl, Uint8(askTTL)), In(EtherSource, peers), Goto(s.chain("asked", s.asked)))
 }
 
 // asked returns the rules that send a packet back to the node that has asked.
@@ -254,12 +269,13 @@ func (s search) passTo(node string) Verdict {
 // copyTo returns the rules that send a copy of a packet to a node. It stays on the link on which it has arrived, because the node
 // may drop it on another one (rp_filter).
 func (s search) copyTo(node string, then Verdict) (rules []Rule) {
+	rules = append(rules, NewRule(IsNot(s.source, s.foreign()), s.count(node)))
 	for i, p := range slices.Backward(s.paths[node]) {
 		var rule Rule
 		if i > 0 {
 			rule = NewRule(Is(InputInterface, s.device(p.link.Interface).Value()))
 		}
-		rules = append(rules, rule.Then(s.count(node), Assign{Field: Priority, To: p.priority}, s.toLoopback(s.kernel), then))
+		rules = append(rules, rule.Then(Assign{Field: Priority, To: p.priority}, s.toLoopback(s.kernel), then))
 	}
 	return rules
 }

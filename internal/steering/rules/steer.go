@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"heraldlb.io/herald/internal/network"
 	. "heraldlb.io/herald/internal/ruleset"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -20,6 +21,8 @@ const (
 	// interactive (TC_PRIO_INTERACTIVE) gives a forwarded packet priority over this node's own ones, on interfaces that send
 	// important packets first. Otherwise, acknowledgements would wait behind this node's downloads, and slow down those of others.
 	interactive = 6
+	// usualTTL replaces network.ClientTTL, so that the next node does not steer the packet again.
+	usualTTL = 64
 )
 
 // path is another node on one of this node's links.
@@ -84,7 +87,8 @@ func (n node) netdevTable() Table {
 func (s steer) fromSearches() []Rule {
 	first := firstPriority(s.name)
 	ours := Between{Field: Priority, First: Class(first), Last: Class(first + priorities - 1)}
-	return []Rule{s.byPriority(), NewRule(ours, Drop).Because("its node has just been removed")}
+	removed := NewRule(ours, Drop).Because("its node has just been removed")
+	return slices.Concat([]Rule{s.byPriority()}, s.ownProbes(), []Rule{removed})
 }
 
 // byPriority returns a rule that sends a packet on the path of its priority.
@@ -101,28 +105,33 @@ func (s steer) byPriority() Rule {
 // send returns the verdict that sends a frame on a path.
 func (s steer) send(p path) Verdict {
 	return Goto(s.chain(p.chain(), func() []Rule {
-		return []Rule{
-			NewRule(IsNot(InputInterface, Loopback.Value()), s.count(p.Node)),
-			NewRule(
-				Assign{Field: RawSourceMAC, To: Raw(p.link.MAC[:]...)}, Assign{Field: RawDestinationMAC, To: Raw(p.MAC[:]...)},
-				Assign{Field: Priority, To: Class(interactive)}, Copy{Device: s.device(p.link.Interface)}, Drop,
-			).Because("with other MAC addresses"),
-		}
+		return []Rule{NewRule(IsNot(InputInterface, Loopback.Value()), s.count(p.Node)), s.rewrite(p, s.device(p.link.Interface))}
 	}))
+}
+
+// rewrite returns the rule that sends a frame through an interface, with the MAC addresses of a path.
+func (s steer) rewrite(p path, device Interface) Rule {
+	return NewRule(
+		Assign{Field: RawSourceMAC, To: Raw(p.link.MAC[:]...)}, Assign{Field: RawDestinationMAC, To: Raw(p.MAC[:]...)},
+		Assign{Field: Priority, To: Class(interactive)}, Copy{Device: device}, Drop,
+	).Because("with other MAC addresses")
 }
 
 // addIngress adds the rules that forward packets from an interface to the node that serves them.
 func (s steer) addIngress(l steering.Link) {
 	hook := Hook{Type: Filter, At: Ingress, Device: s.device(l.Interface), Priority: beforeTracking}
 	s.hook(identifier("ingress", l.Interface), hook, func() []Rule {
-		rules := []Rule{
-			NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it"),
-			NewRule(In(EtherSource, s.peers(l)), Accept).Because("another node has steered it"),
-			s.untilDeadline(),
+		rules := []Rule{NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it"), s.untilDeadline()}
+		steer := func(v version) Verdict {
+			return Goto(s.chain(identifier("steer"+v.name, l.Interface), func() []Rule { return s.steered(l, v) }))
 		}
 		for _, v := range versions {
-			steered := s.chain(identifier("steer"+v.name, l.Interface), func() []Rule { return s.steered(l, v) })
-			rules = append(rules, NewRule(Is(Protocol, v.protocol), Goto(steered)))
+			asClient := NewRule(Is(v.ttl, Uint8(network.ClientTTL)), v.setTTL(usualTTL), steer(v))
+			rules = append(rules, asClient.Because("another node tries the address as a client"))
+		}
+		rules = append(rules, NewRule(In(EtherSource, s.peers(l)), Accept).Because("another node has steered it"))
+		for _, v := range versions {
+			rules = append(rules, NewRule(Is(Protocol, v.protocol), steer(v)))
 		}
 		return rules
 	})

@@ -1,0 +1,66 @@
+package v1beta1
+
+// Features says what the steering container does on a node.
+type Features struct {
+	// steering: the node passes packets to the nodes that serve their connections.
+	Steering Feature `json:"steering"`
+
+	// egress: pods of the node connect to the outside with the addresses of their Services.
+	Egress Feature `json:"egress"`
+
+	// returnPath: answers leave by the way that the requests came.
+	ReturnPath Feature `json:"returnPath"`
+
+	// outdated: the container does not answer, and its rules expire soon or lack a change. The node gets no
+	// further addresses, and gives up those with distribution AllNodes.
+	//
+	// +optional
+	Outdated bool `json:"outdated,omitempty"`
+}
+
+// Feature is the state of one feature on a node.
+type Feature struct {
+	// state is "Active"; "Unused" if the node has no need for the feature; "Starting" until the container has seen it
+	// work; "Off" if it is not installed; or "Unavailable". Unless it is "Active", the node works as it does without
+	// the feature.
+	State FeatureState `json:"state"`
+
+	// reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
+	// "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
+	// all other errors.
+	//
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Reason string `json:"reason,omitempty"`
+
+	// message explains the reason.
+	//
+	// +kubebuilder:validation:MaxLength=1024
+	// +optional
+	Message string `json:"message,omitempty"`
+}
+
+// FeatureState is whether a feature works on a node.
+type FeatureState string
+
+// The states of a Feature.
+const (
+	FeatureActive      FeatureState = "Active"
+	FeatureUnused      FeatureState = "Unused"
+	FeatureStarting    FeatureState = "Starting"
+	FeatureOff         FeatureState = "Off"
+	FeatureUnavailable FeatureState = "Unavailable"
+)
+
+// The reasons of a Feature, and of the conditions SpeakerNotSteering and SpeakerReturnPathLost.
+const (
+	ReasonNoContainer            = "NoContainer"            // the speaker's pod has no steering container
+	ReasonDisabled               = "Disabled"               // the container runs with --steer-connections=false
+	ReasonContainerNotAnswering  = "ContainerNotAnswering"  // it hangs or is gone
+	ReasonNoKubeProxy            = "NoKubeProxy"            // packets do not pass the packet filter, as with eBPF
+	ReasonKernelOptionMissing    = "KernelOptionMissing"    // the kernel lacks an option or a module
+	ReasonKernelSkipsWrites      = "KernelSkipsWrites"      // it accepts the rules, but does not change packets as they say
+	ReasonLoopbackBlocked        = "LoopbackBlocked"        // a firewall drops packets on the loopback interface
+	ReasonSourceFiltered         = "SourceFiltered"         // the network drops packets with the source address of a client
+	ReasonPacketFilterNotChanged = "PacketFilterNotChanged" // any other error
+)

@@ -1,0 +1,93 @@
+package report
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/planner"
+)
+
+// answers describes by which way answers to clients in other networks leave the announcing nodes, unless there is only one.
+func (e *explainer) answers(o planner.Outlook) {
+	step := Step{Title: "Answers", Address: o.Addr.String(), Verdict: VerdictOK}
+	for i := range e.Speakers {
+		sp, text := &e.Speakers[i], ""
+		path := sp.Status.ReturnPath
+		switch {
+		case !e.owns(sp.Name, o.Addr):
+			continue
+		case o.Routed:
+			text = fmt.Sprintf("follow the routes of node %s: an advertisement has returnPath Routed", sp.Name)
+		case path == nil:
+			continue
+		case path.Problem != "":
+			text = fmt.Sprintf("follow the routes of node %s: %s", sp.Name, path.Problem)
+			has := func(condition string) bool { return meta.IsStatusConditionTrue(sp.Status.Conditions, condition) }
+			if has(v1beta1.SpeakerNotSteering) || has(v1beta1.SpeakerReturnPathLost) {
+				step.Verdict = VerdictWarning
+			}
+		default:
+			const format = "leave node %s by the interface and the router by which the requests came (%s)"
+			text = fmt.Sprintf(format, sp.Name, strings.Join(path.Interfaces, ", "))
+		}
+		if step.Text == "" {
+			step.Text = text
+		} else {
+			step.Evidence = append(step.Evidence, text)
+		}
+	}
+	if text := e.bypassed(o); step.Text == "" {
+		step.Text = text
+	} else if text != "" {
+		step.Evidence = append(step.Evidence, text)
+	}
+	if step.Text != "" {
+		e.step(step, "see docs/return-path.md")
+	}
+}
+
+// bypassed says which clients send their requests through a BGP router, and get the answers from the nodes directly; "" if none do.
+func (e *explainer) bypassed(o planner.Outlook) string {
+	var subnets []string
+	for _, sp := range e.Speakers {
+		if !slices.ContainsFunc(o.Routes, func(r planner.Route) bool { return r.Node == sp.Name }) {
+			continue
+		}
+		for _, subnet := range subnetsWithRouters(sp.Status) {
+			if subnet.Addr().Is4() == o.Addr.Is4() && !subnet.Contains(o.Addr) && !slices.Contains(subnets, subnet.String()) {
+				subnets = append(subnets, subnet.String())
+			}
+		}
+	}
+	if len(subnets) == 0 {
+		return ""
+	}
+	slices.Sort(subnets)
+	return fmt.Sprintf("to clients in %s bypass the router, because the nodes are in their subnet. "+
+		"If they hang, let its firewall accept packets to %s without a state", list(subnets), o.Addr)
+}
+
+// subnetsWithRouters returns the subnets of the interfaces on which a speaker has a BGP peer.
+func subnetsWithRouters(s v1beta1.SpeakerStatus) (out []netip.Prefix) {
+	for _, i := range s.Interfaces {
+		var subnets []netip.Prefix
+		for _, text := range i.Subnets {
+			if subnet, err := netip.ParsePrefix(text); err == nil {
+				subnets = append(subnets, subnet)
+			}
+		}
+		isOnLink := func(session v1beta1.BGPSession) bool {
+			router, _ := netip.ParseAddr(session.Address) // no subnet contains the zero Addr
+			return slices.ContainsFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(router) })
+		}
+		if slices.ContainsFunc(s.Sessions, isOnLink) {
+			out = append(out, subnets...)
+		}
+	}
+	return out
+}

@@ -1,0 +1,52 @@
+package serving
+
+import (
+	"net/netip"
+	"slices"
+
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// Neighbors returns the nodes to which this one sends probes. links are those of Update, and requests arrive on the interfaces
+// entries. If no other node is on one of these, searches use the first link. A link that is down or silent is not probed, because
+// the cause is known.
+func (s *Planner) Neighbors(links []steering.Link, entries []string) (out []steering.Neighbors) {
+	probed := slices.DeleteFunc(slices.Clone(links), func(l steering.Link) bool { return !slices.Contains(entries, l.Interface) })
+	if len(probed) == 0 {
+		probed = links[:min(len(links), 1)]
+	}
+	usable := s.cluster.Members[s.cluster.Self].Health.Interfaces
+	for _, l := range probed {
+		at := slices.IndexFunc(usable, func(i network.Interface) bool { return i.Name == l.Interface })
+		if at < 0 || usable[at].Silent {
+			continue
+		}
+		for _, own := range []netip.Addr{usable[at].IPv4, usable[at].IPv6} {
+			if nodes := s.echoing(l, own); len(nodes) > 0 {
+				out = append(out, steering.Neighbors{Way: steering.Way{Interface: l.Interface, IPv4: own.Is4()}, Nodes: nodes})
+			}
+		}
+	}
+	return out
+}
+
+// echoing returns some nodes on a link that send probes back, for the IP version of this node's address there. Those that steer
+// come first, because their way is known to work. Each node begins with the next one by name, so that none gets all probes.
+func (s *Planner) echoing(l steering.Link, own netip.Addr) []string {
+	next := max(slices.IndexFunc(l.Peers, func(p steering.Peer) bool { return p.Node > s.cluster.Self }), 0)
+	var steer, others []string
+	for _, p := range slices.Concat(l.Peers[next:], l.Peers[:next]) {
+		known := s.peers[p.Node]
+		isCutOff := slices.ContainsFunc(known.Interfaces, func(i network.Interface) bool { return i.MAC == p.MAC && i.Silent })
+		switch {
+		case !known.echoes || !p.Has(own) || isCutOff:
+		case known.SteppedBack:
+			others = append(others, p.Node)
+		default:
+			steer = append(steer, p.Node)
+		}
+	}
+	all := append(steer, others...)
+	return all[:min(len(all), steering.MaxNeighbors)]
+}

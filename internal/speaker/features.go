@@ -1,0 +1,129 @@
+package speaker
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/planner/serving"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// This file says in the Speaker's status what the steering container does.
+
+// features returns the state of each feature of the container.
+func (r *reportPart) features() *v1beta1.Features {
+	s := r.loop.steering
+	status := s.status()
+	f := v1beta1.Features{
+		Steering:   featureOf(status.Steers(), status.SteeringFault()),
+		Egress:     v1beta1.Feature{State: v1beta1.FeatureUnused},
+		ReturnPath: v1beta1.Feature{State: v1beta1.FeatureUnused},
+		Outdated:   status.Outdated,
+	}
+	switch translates := slices.ContainsFunc(s.egress, func(e serving.Egress) bool { return e.Pods > 0 }); {
+	case len(s.egress) == 0:
+	case translates || status.Phase != steering.Following:
+		f.Egress = featureOf(status.Phase == steering.Following, status.Fault)
+	case status.Verdict.Fault.Exists():
+		f.Egress = featureOf(false, status.Verdict.Fault)
+	}
+	if fault := r.returnFault(); fault.Exists() || len(status.Returned.Interfaces) > 0 {
+		f.ReturnPath = featureOf(!fault.Exists(), fault)
+	}
+	return &f
+}
+
+// featureOf returns the state of a feature that the node has a use for.
+func featureOf(works bool, fault steering.Fault) v1beta1.Feature {
+	f := v1beta1.Feature{State: v1beta1.FeatureUnavailable, Reason: fault.Reason, Message: cut(fault.Message)}
+	switch {
+	case works:
+		f.State = v1beta1.FeatureActive
+	case !fault.Exists():
+		f.State = v1beta1.FeatureStarting
+	case fault.Reason == v1beta1.ReasonNoContainer || fault.Reason == v1beta1.ReasonDisabled:
+		f.State = v1beta1.FeatureOff
+	}
+	return f
+}
+
+// notSteering returns the reason and the message of the condition NotSteering. A node that cannot steer at all works as it does
+// without the container. That calls for action only if an advertisement has distribution AllNodes.
+func (s *steeringPart) notSteering() steering.Fault {
+	status, cfg := s.status(), s.state.Config
+	asked := slices.ContainsFunc(cfg.L2Advertisements, func(a config.L2Advertisement) bool { return a.AllNodes }) ||
+		slices.ContainsFunc(cfg.BGPAdvertisements, func(a config.BGPAdvertisement) bool { return a.AllNodes })
+	fault := status.SteeringFault()
+	switch {
+	case !fault.Exists() || s.observes:
+		return steering.Fault{}
+	case status.Phase == steering.Silent:
+		fault.Message = "The rules of this node no longer follow changes, and expire after a minute: " + fault.Message
+	case status.Phase == steering.Following:
+		fault.Message = "This node only serves the connections that reach it, and they break when an address moves: " + fault.Message
+	case asked:
+		fault.Message = "An advertisement has distribution AllNodes, but this node only serves the connections that reach it: " +
+			fault.Message
+	default:
+		return steering.Fault{}
+	}
+	return fault
+}
+
+// returnPathLost returns the reason and the message of the condition ReturnPathLost. A kernel that has never had a return path
+// calls for no action, because the node's routes may be right.
+func (s *steeringPart) returnPathLost() steering.Fault {
+	fault := s.status().Returned.Fault
+	if !s.hasLostReturnPath() && fault.Reason != v1beta1.ReasonKernelSkipsWrites {
+		return steering.Fault{}
+	}
+	fault.Message = "Answers to clients in other networks follow the routes of this node, and firewalls may drop them: " + fault.Message
+	return fault
+}
+
+// connectionsLeft returns how many connections this node still serves, or nil if it does not steer. known is false until they
+// have been counted.
+func (s *steeringPart) connectionsLeft() (left *int32, known bool) {
+	status := s.status()
+	if !status.Steers() {
+		return nil, true
+	}
+	if !status.Counted {
+		return nil, false
+	}
+	few := int32(min(status.Connections, math.MaxInt32))
+	return &few, true
+}
+
+// egressStatus returns how the pods of this node connect to the outside.
+func (s *steeringPart) egressStatus() (out []v1beta1.EgressStatus) {
+	status := s.status()
+	for _, e := range s.egress[:min(len(s.egress), v1beta1.MaxEgress)] {
+		if status.Phase != steering.Following {
+			now := "they have the address of the node"
+			if e.Required { // what forbids other addresses stays in the kernel
+				now = "new ones are dropped if the pod has used the address before, and otherwise have the address of the node"
+			}
+			why := cmp.Or(status.Fault.Message, "the steering container is starting")
+			e.Pods, e.Problem = 0, fmt.Sprintf("this node cannot translate their connections, so %s: %s", now, why)
+		}
+		out = append(out, v1beta1.EgressStatus{
+			Namespace: e.Service.Namespace, Name: e.Service.Name, Pods: int32(e.Pods), Problem: cut(e.Problem),
+		})
+	}
+	return out
+}
+
+// egressFault returns that the source ports of this node are almost used up; "" if they are not.
+func (s *steeringPart) egressFault() string {
+	destination := s.status().PortsFull
+	if destination == "" {
+		return ""
+	}
+	return fmt.Sprintf("Pods of this node can soon open no more connections to %s, because these use most of the source ports "+
+		"that this node has for addresses of Services: spread the pods over more nodes, or have them reuse connections", destination)
+}

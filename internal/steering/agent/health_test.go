@@ -1,0 +1,249 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-kit/log"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// pod is a speaker and its container, in a test that drives the time.
+type pod struct {
+	*Client
+	kernel *kernel
+
+	mu      sync.Mutex
+	stopped bool          // the container does not start
+	thawed  chan struct{} // the container hangs until this is closed
+	conn    net.Conn
+}
+
+// frozenConn is the container's end of a connection.
+type frozenConn struct {
+	net.Conn
+	pod *pod
+}
+
+func (c frozenConn) Write(b []byte) (int, error) {
+	c.pod.mu.Lock()
+	thawed := c.pod.thawed
+	c.pod.mu.Unlock()
+	<-thawed
+	return c.Conn.Write(b)
+}
+
+func newPod(t *testing.T, k *kernel) *pod {
+	p := &pod{Client: NewClient("", log.NewNopLogger(), prometheus.NewRegistry()), kernel: k, thawed: make(chan struct{})}
+	close(p.thawed)
+	s := newServer(k, log.NewNopLogger())
+	p.dial = func(ctx context.Context) (net.Conn, error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.stopped {
+			return nil, errors.New("connection refused")
+		}
+		client, server := net.Pipe()
+		p.conn = server
+		go s.serve(ctx, frozenConn{server, p})
+		return client, nil
+	}
+	go s.probe(t.Context())
+	go p.Run(t.Context())
+	return p
+}
+
+// freeze makes the container hang until the result is called.
+func (p *pod) freeze() (thaw func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	thawed := make(chan struct{})
+	p.thawed = thawed
+	return func() { close(thawed) }
+}
+
+// kill ends the container, which does not start again until the result is called.
+func (p *pod) kill() (start func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stopped = true
+	p.conn.Close()
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.stopped = false
+	}
+}
+
+func (p *pod) after(d time.Duration) steering.Status {
+	time.Sleep(d)
+	synctest.Wait()
+	return p.Status()
+}
+
+func (p *pod) withholds() bool {
+	applied, _ := p.kernel.last()
+	return applied.Withheld
+}
+
+var lan = steering.Way{Interface: "eth0", IPv4: true}
+
+func tableWith(peers ...string) steering.Table {
+	link := steering.Link{Interface: lan.Interface}
+	for _, node := range peers {
+		link.Peers = append(link.Peers, steering.Peer{Node: node})
+	}
+	return steering.Table{
+		Links: []steering.Link{link}, Neighbors: []steering.Neighbors{{Way: lan, Nodes: peers}},
+		Addresses: map[netip.Addr]string{netip.MustParseAddr("192.0.2.100"): steering.EntryNode},
+	}
+}
+
+func TestContainerThatDoesNotAnswerIsKnownWithinSeconds(t *testing.T) {
+	for name, fail := range map[string]func(*pod) func(){"it hangs": (*pod).freeze, "it is gone": (*pod).kill} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newPod(t, &kernel{})
+				p.Steer(tableWith("n2", "n3"))
+				p.after(time.Minute)
+				mend := fail(p)
+				if s := p.after(time.Second); !s.Steers() {
+					t.Errorf("a restart takes as long, but: %+v", s)
+				}
+				if s := p.after(7 * time.Second); s.Steers() || s.Fault.Reason != v1beta1.ReasonContainerNotAnswering || s.Outdated {
+					t.Errorf("after 8 s: %+v", s)
+				}
+				if s := p.after(27 * time.Second); !s.Outdated {
+					t.Errorf("after 35 s, the rules expire soon, but: %+v", s)
+				}
+				mend()
+				if s := p.after(2 * time.Second); !s.Steers() || s.Outdated {
+					t.Errorf("it answers again, but: %+v", s)
+				}
+
+				defer fail(p)()
+				p.Steer(tableWith("n2"))
+				if s := p.after(silentAfter); !s.Outdated {
+					t.Errorf("the rules send packets to a dead node, but: %+v", s)
+				}
+			})
+		})
+	}
+}
+
+func TestNodeSteersOnlyWhileProbesComeBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lost := steering.Outcome{Lost: &tableWith("n2").Neighbors[0]}
+		back := steering.Outcome{Returned: []steering.Way{lan}}
+		skipped := steering.Outcome{Fault: steering.Fault{Reason: v1beta1.ReasonKernelSkipsWrites, Message: "so it is"}}
+		k := &kernel{outcome: lost}
+		p := newPod(t, k)
+		p.Steer(tableWith("n2"))
+		for _, step := range []struct {
+			story   string
+			outcome steering.Outcome
+			after   time.Duration
+			steers  bool
+			reason  string
+			echoes  bool
+		}{
+			{"the first probes are lost: the neighbor may not know this node yet", lost, time.Second, false, "", true},
+			{"it does now", back, time.Second, true, "", true},
+			{"the neighbor's firewall is reloaded", lost, renewInterval + time.Second, true, "", true},
+			{"its rules are back", back, time.Second, true, "", true},
+			{"the switch begins to filter", lost, 13 * time.Second, false, v1beta1.ReasonSourceFiltered, true},
+			{"it goes on", lost, time.Hour, false, v1beta1.ReasonSourceFiltered, true},
+			{"the filter is removed", back, renewInterval, true, "", true},
+			{"the kernel skips a write", skipped, renewInterval, false, v1beta1.ReasonKernelSkipsWrites, false},
+		} {
+			k.change(func() { k.outcome = step.outcome })
+			s := p.after(step.after)
+			reported := s.Steers() == step.steers && s.SteeringFault().Reason == step.reason && s.Verdict.Echoes == step.echoes
+			if !reported || p.withholds() == step.steers {
+				t.Errorf("%s: the kernel withholds: %t, and the speaker knows %+v", step.story, p.withholds(), s)
+			}
+		}
+	})
+}
+
+func TestRestartedContainerGoesOnSteering(t *testing.T) {
+	for _, inherits := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPod(t, &kernel{inherits: inherits})
+			p.Steer(tableWith("n2"))
+			p.after(time.Millisecond)
+			p.kernel.change(func() {
+				if first := p.kernel.applied[0]; first.Withheld == inherits {
+					t.Errorf("an earlier container steered: %t, and the first rules withhold: %t", inherits, first.Withheld)
+				}
+			})
+			if !p.Status().Steers() || p.withholds() {
+				t.Errorf("the probes are back, but: %+v", p.Status())
+			}
+		})
+	}
+}
+
+func TestContainerThatCannotWriteRulesLogsOnceAndEndsAtOnce(t *testing.T) {
+	t.Chdir(t.TempDir()) // the path of the temporary directory may be too long for a socket
+	k, lines := &kernel{fails: errors.New("no nf_tables")}, make(chan struct{}, 100)
+	stopped, stop := context.WithCancel(t.Context())
+	served := make(chan error, 1)
+	go func() {
+		served <- Serve(stopped, "steering.sock", k, log.LoggerFunc(func(...any) error { lines <- struct{}{}; return nil }))
+	}()
+	c := NewClient("steering.sock", log.NewNopLogger(), prometheus.NewRegistry())
+	go c.Run(t.Context())
+	for i, peer := range []string{"n2", "n3", "n4"} {
+		c.Steer(tableWith(peer))
+		eventually(t, "the kernel refuses", func() bool { _, n := k.last(); return n > i })
+	}
+	if err := Ping(t.Context(), "steering.sock"); err != nil {
+		t.Errorf("a restart would not help, but the liveness probe fails: %v", err)
+	}
+	stop()
+	select {
+	case err := <-served:
+		if err != nil || len(lines) != 1 {
+			t.Errorf("it has logged %d lines, and ends with %v", len(lines), err)
+		}
+	case <-time.After(leaveTime / 2):
+		t.Error("it waits for its speaker")
+	}
+}
+
+func TestLivenessProbeFailsWhileARequestHangs(t *testing.T) {
+	k := &kernel{}
+	c := connected(t, k)
+	c.Steer(tableWith("n2"))
+	eventually(t, "the kernel steers", func() bool { return c.Status().Steers() })
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	c.Steer(tableWith("n3"))
+	eventually(t, "the probe fails", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		return Ping(ctx, "steering.sock") != nil
+	})
+}
+
+func TestSpeakerThatWasSuspendedDoesNotBlameItsContainer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPod(t, &kernel{})
+		p.Steer(tableWith("n2"))
+		p.after(time.Second)
+		p.update(func() { p.owed = time.Now().Add(-time.Minute) }) // it had just sent a request
+		if s := p.Status(); !s.Steers() {
+			t.Errorf("before it has read the answer: %+v", s)
+		}
+	})
+}

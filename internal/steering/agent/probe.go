@@ -1,0 +1,84 @@
+package agent
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"github.com/go-kit/log/level"
+
+	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// probe sends a round of probes when the rules are renewed or the neighbors change, and more while the verdict is open. A round
+// takes a second if a neighbor has died, when changes must not wait.
+func (s *server) probe(ctx context.Context) {
+	var again <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.unprobed:
+		case <-again:
+		}
+		again = nil
+		s.mu.Lock()
+		table, hasRules := s.table, len(s.table.Addresses) > 0 && !s.fault.Exists()
+		s.mu.Unlock()
+		if !hasRules {
+			continue
+		}
+		outcome, err := s.kernel.Probe(table)
+		s.mu.Lock()
+		if err == nil && probedAlike(table, s.table) {
+			s.conclude(outcome)
+		} else if err != nil && !s.judge.Works && !s.judge.Fault.Exists() { // otherwise, a firewall's reload has removed the tables
+			s.conclude(steering.Outcome{Fault: faultOf(err)})
+		}
+		if s.judge.Undecided() {
+			again = time.After(retryInterval)
+		}
+		s.mu.Unlock()
+	}
+}
+
+// probedAlike reports whether the same probes are sent for two Tables.
+func probedAlike(x, y steering.Table) bool {
+	return reflect.DeepEqual(x.Neighbors, y.Neighbors) && (len(x.Addresses) == 0) == (len(y.Addresses) == 0)
+}
+
+// conclude adds an outcome to the verdict. If that changes, so do the rules. It is called with the lock held.
+func (s *server) conclude(o steering.Outcome) {
+	before := s.judge.Verdict
+	if s.judge.Add(o, time.Now()); s.judge.Verdict == before {
+		return
+	}
+	if fault := s.judge.Fault; fault.Exists() && fault.Reason != before.Fault.Reason {
+		level.Warn(s.logger).Log("msg", "steering does not work: this node serves what reaches it", "reason", fault.Reason, "err", fault)
+	} else if s.judge.Works && before.Fault.Exists() {
+		level.Info(s.logger).Log("msg", "steering works now")
+	}
+	if s.judge.Works != before.Works {
+		_ = s.applyTable() // after an error, the next request applies it again
+	}
+	for news := range s.speakers {
+		idle.Notify(news)
+	}
+}
+
+// applyTable gives the Table to the kernel. It steers only with rules that are known to work.
+func (s *server) applyTable() error {
+	if s.judge.Works {
+		return s.kernel.Apply(s.table)
+	}
+	return s.kernel.Apply(s.table.Withhold())
+}
+
+// verdict returns the verdict for the speaker. Without addresses, there are no rules that could be probed.
+func (s *server) verdict() steering.Verdict {
+	if len(s.table.Addresses) == 0 {
+		return steering.Verdict{Works: true}
+	}
+	return s.judge.Verdict
+}

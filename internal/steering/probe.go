@@ -1,0 +1,117 @@
+package steering
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"heraldlb.io/herald/api/v1beta1"
+)
+
+// Neighbors are nodes on a link that send probes back. A probe is a packet with a foreign source that takes the way of a search.
+type Neighbors struct {
+	Way
+	Nodes []string // at most MaxNeighbors
+}
+
+// MaxNeighbors is how many nodes of a link are tried before the link counts as failing.
+const MaxNeighbors = 3
+
+// Way is a link of this node for one IP version.
+type Way struct {
+	Interface string
+	IPv4      bool
+}
+
+// ProbeAddresses returns the destinations of probes: the first address of each IP version.
+func (t Table) ProbeAddresses() []netip.Addr {
+	first := map[bool]netip.Addr{}
+	for addr := range t.Addresses {
+		if before, has := first[addr.Is4()]; !has || addr.Less(before) {
+			first[addr.Is4()] = addr
+		}
+	}
+	return slices.SortedFunc(maps.Values(first), netip.Addr.Compare)
+}
+
+// Withhold returns the Table of a node that serves what reaches it. Only probes are passed to other nodes.
+func (t Table) Withhold() Table {
+	addresses := make(map[netip.Addr]string, len(t.Addresses))
+	for addr := range t.Addresses {
+		addresses[addr] = EntryNode
+	}
+	t.Addresses, t.Sets, t.Searches, t.Withheld = addresses, nil, nil, true
+	return t
+}
+
+// Outcome is what has become of the probes of one round.
+type Outcome struct {
+	// Fault is why probes do not leave this node as they should. None were sent to neighbors then.
+	Fault Fault
+	// Returned are the ways on which a probe has come back.
+	Returned []Way
+	// Lost are the neighbors on the first way on which none has, or nil.
+	Lost *Neighbors
+}
+
+// Verdict is what the rounds of probes have shown.
+type Verdict struct {
+	// Works means that the node may steer. Otherwise it serves what reaches it.
+	Works bool `json:"works,omitempty"`
+	// Fault is why it may not. There is none while that is not certain.
+	Fault Fault `json:"fault,omitzero"`
+	// Echoes means that the node sends the probes of other nodes back.
+	Echoes bool `json:"echoes,omitempty"`
+}
+
+// Patience is how long probes must be lost before the network is blamed. A neighbor needs up to 5 s to restore rules that the reload
+// of its firewall has removed, and less to learn of a new node.
+const Patience = 7 * time.Second
+
+// Judge turns Outcomes into a Verdict. A way on which no probe has ever come back gets no patience.
+//
+//	does not work ── probes come back ──> works ── probes are lost, for Patience or on a new way ──> does not work
+//	                                      works ── a fault of this node ──> does not work
+type Judge struct {
+	Verdict
+	proven  map[Way]bool // a probe has come back
+	failing time.Time    // since when probes are lost; zero if they are not
+}
+
+// Add adds the outcome of a round.
+func (j *Judge) Add(o Outcome, now time.Time) {
+	if j.proven == nil {
+		j.proven = map[Way]bool{}
+	}
+	for _, way := range o.Returned {
+		j.proven[way] = true
+	}
+	if o.Lost == nil {
+		j.failing = time.Time{}
+		j.Verdict = Verdict{Works: !o.Fault.Exists(), Fault: o.Fault, Echoes: !o.Fault.Exists()}
+		return
+	}
+	if j.failing.IsZero() {
+		j.failing = now
+	}
+	j.Verdict = Verdict{Works: j.Works && j.proven[o.Lost.Way], Echoes: true}
+	if now.Sub(j.failing) >= Patience {
+		j.Works, j.Fault = false, o.Lost.fault()
+	}
+}
+
+// Undecided reports whether probes are lost, and the network is not blamed yet.
+func (j *Judge) Undecided() bool { return !j.failing.IsZero() && !j.Fault.Exists() }
+
+func (n Neighbors) fault() Fault {
+	family := v1beta1.IPv6
+	if n.IPv4 {
+		family = v1beta1.IPv4
+	}
+	const format = "the network of %s drops %s packets with a foreign source address, as port security or IP source guard does: " +
+		"none came back from %s"
+	return Fault{v1beta1.ReasonSourceFiltered, fmt.Sprintf(format, n.Interface, family, strings.Join(n.Nodes, ", "))}
+}

@@ -1,0 +1,67 @@
+package steering
+
+import "heraldlb.io/herald/internal/network"
+
+// Fault is why a feature of the steering container does not work on this node. The zero Fault means none.
+type Fault struct {
+	Reason  string `json:"reason,omitempty"`  // see v1beta1.Feature
+	Message string `json:"message,omitempty"` // a clause that names the cause
+}
+
+func (f Fault) Error() string { return f.Message }
+
+// Exists reports whether there is a fault.
+func (f Fault) Exists() bool { return f != Fault{} }
+
+// Phase is how far the kernel follows the Tables of the speaker.
+type Phase int
+
+const (
+	// Starting: the container has not answered yet. The kernel may have the rules of an earlier one.
+	Starting Phase = iota
+	// Following: the kernel has the rules for the last Table.
+	Following
+	// Refusing: the container cannot write rules, or is not to.
+	Refusing
+	// Silent: the container hangs or is gone. Its rules work until they expire.
+	Silent
+)
+
+// Status is what a speaker knows of its steering container.
+type Status struct {
+	Phase Phase
+	// Fault is why the container is Refusing or Silent.
+	Fault Fault
+	// Outdated means that the container is Silent, and that its rules expire soon or lack a change.
+	Outdated bool
+	// Verdict is what probes have shown of the rules. Until the container answers, those of an earlier one are assumed to work.
+	Verdict Verdict
+	// Returned says by which way answers leave.
+	Returned Returned
+	// Flushed means that the kernel has lost the rules of kube-proxy, so that traffic for Services reaches no pod.
+	Flushed bool
+
+	// Connections is the number of connections that this node serves, if they are Counted.
+	Connections int
+	Counted     bool
+	// Lingering are the addresses to which this node has connections although it serves no new ones. It has an address from
+	// the moment that the kernel stops serving it.
+	Lingering network.AddressFilter
+
+	// PortsFull is the destination to which pods of this node can soon open no more connections, or an empty text.
+	PortsFull string
+	// PortsElsewhere are the source ports of other nodes from which the pods of this one have connections; nil if that is not
+	// known since the last Table.
+	PortsElsewhere *network.PortRanges
+}
+
+// Steers reports whether the kernel passes packets to other nodes, and has been seen to do it right.
+func (s Status) Steers() bool { return s.Phase == Following && s.Verdict.Works }
+
+// SteeringFault returns why the kernel does not steer. There is no fault if it steers, or will soon.
+func (s Status) SteeringFault() Fault {
+	if s.Phase == Following {
+		return s.Verdict.Fault
+	}
+	return s.Fault
+}
