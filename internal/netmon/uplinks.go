@@ -19,7 +19,7 @@ func defaultRoutes(v4 bool, options netlink.RouteGetOptions) []netlink.Route {
 	return routes
 }
 
-// Gateway returns the default router of an interface, or the invalid address if there is none.
+// Gateway returns the default router of an interface, or the zero Addr if the interface has no default route.
 func Gateway(index int, v4 bool) netip.Addr {
 	routes := defaultRoutes(v4, netlink.RouteGetOptions{OifIndex: index})
 	if len(routes) == 0 {

@@ -59,8 +59,9 @@ func (r *reportPart) updateDrops() {
 
 // routing is what this node knows of its routes to distant hosts of an address family.
 type routing struct {
-	had   bool
-	lacks netip.Addr // an address that this node announces or serves although distant clients get no replies; the zero Addr if there is none
+	had bool
+	// lacks is an address that this node announces or serves although distant clients get no replies, or the zero Addr.
+	lacks netip.Addr
 }
 
 // updateRoutes looks for addresses whose distant clients get no replies. Networks without a way out have none, so it only counts if this node had a

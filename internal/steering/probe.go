@@ -61,7 +61,7 @@ type Outcome struct {
 type Verdict struct {
 	// Works means that the node may steer. Otherwise it serves what reaches it.
 	Works bool `json:"works,omitempty"`
-	// Fault is why it may not. There is none while that is not certain.
+	// Fault is why it may not. It is the zero Fault until the cause is certain.
 	Fault Fault `json:"fault,omitzero"`
 	// Echoes means that the node sends the probes of other nodes back.
 	Echoes bool `json:"echoes,omitempty"`
