@@ -48,7 +48,7 @@ func BenchmarkApply(b *testing.B) {
 	}
 	all, one, less := table(-1, "n1", "n2", "n3"), table(10, "n1", "n2", "n3"), table(-1, "n1", "n2")
 	err = hosts.InNet("n1", func() error {
-		d := &Driver{Lasting: time.Minute}
+		d := &Driver{Lasting: wholeTest}
 		defer d.Remove()
 		var first, change, avoided, death time.Duration
 		rounds := 0

@@ -40,6 +40,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// wholeTest is how long rules last in tests that do not renew them. On a busy machine, a test can take minutes.
+const wholeTest = time.Hour
+
 var vips = []netip.Addr{netip.MustParseAddr("192.0.2.100"), netip.MustParseAddr("2001:db8:1::100")}
 
 // cluster is three nodes with a pod each. Like with kube-proxy, their kernels forward packets for the addresses to the
@@ -71,7 +74,7 @@ func newCluster(t testing.TB) *cluster {
 	c := &cluster{TB: t, hosts: hosts, nodes: []string{"n1", "n2", "n3"}, drivers: map[string]*Driver{},
 		lan: map[string]string{}, egress: map[string]steering.Egress{}}
 	for _, n := range c.nodes {
-		c.drivers[n] = &Driver{Lasting: time.Minute}
+		c.drivers[n] = &Driver{Lasting: wholeTest}
 		c.in(n, func() error {
 			l, err := net.Listen("tcp", ":8080")
 			if err != nil {
@@ -602,7 +605,7 @@ func TestSavedRulesHaveNoEffectAndAreReplaced(t *testing.T) {
 				saved, err = exec.Command("nft", "list", "ruleset").Output()
 				return err
 			})
-			c.drivers["n1"].Lasting = time.Minute
+			c.drivers["n1"].Lasting = wholeTest
 			c.steers("n3")
 			c.nft("n1", file.begins+string(saved))
 			if got := spread(c.connect(10)); got["n2"] > 0 {
@@ -662,7 +665,7 @@ func TestRulesAreRestoredAfterTheyHaveExpired(t *testing.T) {
 	if got := spread(c.connect(30)); len(got) != 1 {
 		t.Errorf("the rules have expired, and connections are served by %v, want n1", got)
 	}
-	c.drivers["n1"].Lasting = time.Minute
+	c.drivers["n1"].Lasting = wholeTest
 	c.steers("n1", "n2", "n3")
 	if got := spread(c.connect(30)); len(got) != 3 {
 		t.Errorf("the speaker is back, and connections are served by %v, want all three nodes", got)

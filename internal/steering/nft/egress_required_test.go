@@ -76,7 +76,7 @@ func TestRequiredHoldsWithoutSpeakerAndOtherNodes(t *testing.T) {
 		c.drivers["n1"].Lasting = lasting
 		c.in("n1", c.drivers["n1"].Renew)
 		time.Sleep(lasting + 200*time.Millisecond)
-		c.drivers["n1"].Lasting = time.Minute
+		c.drivers["n1"].Lasting = wholeTest
 	}
 	apply := func(exit steering.Exit) {
 		t.Helper()

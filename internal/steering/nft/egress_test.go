@@ -193,7 +193,7 @@ func TestPodsLeaveWithTheAddressOfTheirService(t *testing.T) {
 	c.steers("n1", "n2", "n3")
 	alive("the address has moved to n3, and all nodes serve", len(conns))
 	for _, n := range c.nodes {
-		c.drivers[n] = &Driver{Lasting: time.Minute}
+		c.drivers[n] = &Driver{Lasting: wholeTest}
 	}
 	c.steers("n1", "n2", "n3")
 	alive("the steering containers were replaced", len(conns))

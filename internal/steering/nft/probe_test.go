@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/lab"
@@ -60,7 +59,7 @@ func TestProbesComeBackFromANeighbor(t *testing.T) {
 			}
 			c.bridged("n3")
 			c.steers("n1", "n2", "n3")
-			c.in("n1", func() error { return (&Driver{Table: "herald-api", Lasting: time.Minute}).Apply(c.table("n1")) })
+			c.in("n1", func() error { return (&Driver{Table: "herald-api", Lasting: wholeTest}).Apply(c.table("n1")) })
 			c.probesReturn("beside the tables of the control plane", "n1")
 			c.probesReturn("with a bridge as the first neighbor", "n2")
 			for path, packets := range c.passedOn() {

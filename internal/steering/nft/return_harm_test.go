@@ -163,7 +163,7 @@ func (c twoNetworks) steeredSession() (session, steering.Set) {
 	set := steering.Set{Nodes: []steering.Node{{Name: "n2"}}}
 	for _, n := range []string{"n1", "n2"} {
 		c.in(n, func() error {
-			return errors.Join((&Driver{Lasting: time.Minute}).Apply(c.table(n, set)), c.returns[n].Apply(c.table(n, set)))
+			return errors.Join((&Driver{Lasting: wholeTest}).Apply(c.table(n, set)), c.returns[n].Apply(c.table(n, set)))
 		})
 	}
 	s, err := c.open(lab.Remote, vips[0])

@@ -43,7 +43,7 @@ func newTwoNetworks(t testing.TB) twoNetworks {
 	t.Cleanup(hosts.Close)
 	c := twoNetworks{t, hosts, map[string]*Return{}, make(chan session, 100)}
 	for _, n := range []string{"n1", "n2"} {
-		c.returns[n] = &Return{Lasting: time.Minute}
+		c.returns[n] = &Return{Lasting: wholeTest}
 		h := hosts.Host(n)
 		c.run(n, fmt.Sprintf(`nft -f - <<END
 table ip pods { chain prerouting { type nat hook prerouting priority -100; ip daddr %s tcp dport 80 dnat to %s:8080; }; }
@@ -177,7 +177,7 @@ func TestAnswersLeaveByTheWayRequestsCame(t *testing.T) {
 	c.apply("n1")
 	fails("after the rules have expired")
 
-	c.returns["n1"].Lasting = time.Minute
+	c.returns["n1"].Lasting = wholeTest
 	c.apply("n1")
 	c.run("n1", "ip route del default; ip -6 route del default")
 	c.apply("n1")
@@ -199,7 +199,7 @@ func TestAnswersFindSilentClients(t *testing.T) {
 		do      func()
 	}{
 		{"the container is restarted", func() {
-			c.returns["n1"] = &Return{Lasting: time.Minute}
+			c.returns["n1"] = &Return{Lasting: wholeTest}
 			c.apply("n1")
 		}},
 		{"a firewall is reloaded, and has removed the table", func() {
@@ -214,7 +214,7 @@ table netdev herald-return {
 	map last6-eth0 { type ipv6_addr : ether_addr; flags dynamic,timeout; elements = { %s timeout 1h : %[2]s }; }
 }
 END`, vips[0], c.Host(lab.Router).MAC, vips[1]))
-			c.returns["n1"] = &Return{Lasting: time.Minute}
+			c.returns["n1"] = &Return{Lasting: wholeTest}
 			c.apply("n1")
 		}},
 		{"the router is replaced", func() {
@@ -242,7 +242,7 @@ func TestAnswersOfOtherNodesLeaveByTheWayRequestsCame(t *testing.T) {
 	steer := func(n string) {
 		t.Helper()
 		c.in(n, func() error {
-			return errors.Join((&Driver{Lasting: time.Minute}).Apply(c.table(n, set)), c.returns[n].Apply(c.table(n, set)))
+			return errors.Join((&Driver{Lasting: wholeTest}).Apply(c.table(n, set)), c.returns[n].Apply(c.table(n, set)))
 		})
 	}
 	steer("n1")

@@ -302,7 +302,7 @@ func TestPacketsOfUnknownConnectionsDoNotCircle(t *testing.T) {
 			table := c.table(n)
 			table.Searches = []steering.Search{search[asks]}
 			table.Searches[0].Addresses = vips
-			c.drivers[n].Lasting = map[string]time.Duration{"current": time.Minute}[rules]
+			c.drivers[n].Lasting = map[string]time.Duration{"current": wholeTest}[rules]
 			c.in(n, func() error {
 				if rules == "none" {
 					return c.drivers[n].Remove()
