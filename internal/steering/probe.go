@@ -13,15 +13,15 @@ import (
 
 // Neighbors are nodes on a link that send probes back. A probe is a packet with a foreign source that takes the way of a search.
 type Neighbors struct {
-	Way
+	Subnet
 	Nodes []string // at most MaxNeighbors
 }
 
 // MaxNeighbors is how many nodes of a link are tried before the link counts as failing.
 const MaxNeighbors = 3
 
-// Way is a link of this node for one IP version.
-type Way struct {
+// Subnet is the part of a link that has one IP version.
+type Subnet struct {
 	Interface string
 	IPv4      bool
 }
@@ -51,9 +51,9 @@ func (t Table) Withhold() Table {
 type Outcome struct {
 	// Fault is why probes do not leave this node as they should. None were sent to neighbors then.
 	Fault Fault
-	// Returned are the ways on which a probe has come back.
-	Returned []Way
-	// Lost are the neighbors on the first way on which none has, or nil.
+	// Returned are the subnets on which a probe has come back.
+	Returned []Subnet
+	// Lost are the neighbors on the first subnet on which none has, or nil.
 	Lost *Neighbors
 }
 
@@ -71,23 +71,23 @@ type Verdict struct {
 // of its firewall has removed, and less to learn of a new node.
 const Patience = 7 * time.Second
 
-// Judge turns Outcomes into a Verdict. A way on which no probe has ever come back gets no patience.
+// Judge turns Outcomes into a Verdict. A subnet on which no probe has ever come back gets no patience.
 //
-//	does not work ── probes come back ──> works ── probes are lost, for Patience or on a new way ──> does not work
+//	does not work ── probes come back ──> works ── probes are lost, for Patience or on a new subnet ──> does not work
 //	                                      works ── a fault of this node ──> does not work
 type Judge struct {
 	Verdict
-	proven  map[Way]bool // a probe has come back
-	failing time.Time    // since when probes are lost; zero if they are not
+	proven  map[Subnet]bool // a probe has come back
+	failing time.Time       // since when probes are lost; zero if they are not
 }
 
 // Add adds the outcome of a round.
 func (j *Judge) Add(o Outcome, now time.Time) {
 	if j.proven == nil {
-		j.proven = map[Way]bool{}
+		j.proven = map[Subnet]bool{}
 	}
-	for _, way := range o.Returned {
-		j.proven[way] = true
+	for _, subnet := range o.Returned {
+		j.proven[subnet] = true
 	}
 	if o.Lost == nil {
 		j.failing = time.Time{}
@@ -97,7 +97,7 @@ func (j *Judge) Add(o Outcome, now time.Time) {
 	if j.failing.IsZero() {
 		j.failing = now
 	}
-	j.Verdict = Verdict{Works: j.Works && j.proven[o.Lost.Way], Echoes: true}
+	j.Verdict = Verdict{Works: j.Works && j.proven[o.Lost.Subnet], Echoes: true}
 	if now.Sub(j.failing) >= Patience {
 		j.Works, j.Fault = false, o.Lost.fault()
 	}

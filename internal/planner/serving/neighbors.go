@@ -24,7 +24,7 @@ func (s *Planner) Neighbors(links []steering.Link, entries []string) (out []stee
 		}
 		for _, own := range []netip.Addr{usable[at].IPv4, usable[at].IPv6} {
 			if nodes := s.echoing(l, own); len(nodes) > 0 {
-				out = append(out, steering.Neighbors{Way: steering.Way{Interface: l.Interface, IPv4: own.Is4()}, Nodes: nodes})
+				out = append(out, steering.Neighbors{Subnet: steering.Subnet{Interface: l.Interface, IPv4: own.Is4()}, Nodes: nodes})
 			}
 		}
 	}

@@ -95,7 +95,7 @@ func (p *pod) withholds() bool {
 	return applied.Withheld
 }
 
-var lan = steering.Way{Interface: "eth0", IPv4: true}
+var lan = steering.Subnet{Interface: "eth0", IPv4: true}
 
 func tableWith(peers ...string) steering.Table {
 	link := steering.Link{Interface: lan.Interface}
@@ -103,7 +103,7 @@ func tableWith(peers ...string) steering.Table {
 		link.Peers = append(link.Peers, steering.Peer{Node: node})
 	}
 	return steering.Table{
-		Links: []steering.Link{link}, Neighbors: []steering.Neighbors{{Way: lan, Nodes: peers}},
+		Links: []steering.Link{link}, Neighbors: []steering.Neighbors{{Subnet: lan, Nodes: peers}},
 		Addresses: map[netip.Addr]string{netip.MustParseAddr("192.0.2.100"): steering.EntryNode},
 	}
 }
@@ -143,7 +143,7 @@ func TestContainerThatDoesNotAnswerIsKnownWithinSeconds(t *testing.T) {
 func TestNodeSteersOnlyWhileProbesComeBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lost := steering.Outcome{Lost: &tableWith("n2").Neighbors[0]}
-		back := steering.Outcome{Returned: []steering.Way{lan}}
+		back := steering.Outcome{Returned: []steering.Subnet{lan}}
 		skipped := steering.Outcome{Fault: steering.Fault{Reason: v1beta1.ReasonKernelSkipsWrites, Message: "so it is"}}
 		k := &kernel{outcome: lost}
 		p := newPod(t, k)

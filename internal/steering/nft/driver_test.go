@@ -240,7 +240,7 @@ func (c *cluster) table(n string) steering.Table {
 	next := slices.Index(c.nodes, n) + 1
 	for _, v4 := range []bool{true, false} {
 		others := without(slices.Concat(c.nodes[next:], c.nodes[:next]), n)
-		t.Neighbors = append(t.Neighbors, steering.Neighbors{Way: steering.Way{Interface: lan.Interface, IPv4: v4}, Nodes: others})
+		t.Neighbors = append(t.Neighbors, steering.Neighbors{Subnet: steering.Subnet{Interface: lan.Interface, IPv4: v4}, Nodes: others})
 	}
 	return t
 }

@@ -42,7 +42,7 @@ func (d *Driver) Probe(t steering.Table) (o steering.Outcome, err error) {
 				o.Lost = &n
 				return o, err
 			}
-			o.Returned = append(o.Returned, n.Way)
+			o.Returned = append(o.Returned, n.Subnet)
 		}
 	}
 	return o, nil

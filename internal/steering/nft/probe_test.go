@@ -17,7 +17,7 @@ import (
 	"heraldlb.io/herald/internal/steering/rules"
 )
 
-var bothWays = []steering.Way{{Interface: "eth0", IPv4: true}, {Interface: "eth0"}}
+var bothSubnets = []steering.Subnet{{Interface: "eth0", IPv4: true}, {Interface: "eth0"}}
 
 func (c *cluster) probe(node string) (o steering.Outcome) {
 	c.Helper()
@@ -31,7 +31,7 @@ func (c *cluster) probe(node string) (o steering.Outcome) {
 // probesReturn fails the test unless the probes of a node come back.
 func (c *cluster) probesReturn(when, node string) {
 	c.Helper()
-	if got := c.probe(node); !reflect.DeepEqual(got, steering.Outcome{Returned: bothWays}) {
+	if got := c.probe(node); !reflect.DeepEqual(got, steering.Outcome{Returned: bothSubnets}) {
 		c.Errorf("%s, the probes of %s show %+v", when, node, got)
 	}
 }
@@ -118,7 +118,7 @@ func TestNetworkThatFiltersSourcesIsFound(t *testing.T) {
 	c.steers()
 	c.nft(lab.Switch, `table bridge ports { chain sources { type filter hook prerouting priority 0;
 		iifname n2 ip saddr != { 192.0.2.12, 192.0.2.100 } drop; }; }`)
-	if got := c.probe("n2"); got.Fault.Exists() || got.Lost == nil || got.Lost.Way != bothWays[0] {
+	if got := c.probe("n2"); got.Fault.Exists() || got.Lost == nil || got.Lost.Subnet != bothSubnets[0] {
 		t.Errorf("the probes of the filtered node show %+v", got)
 	}
 	c.probesReturn("with the filtered node as the first neighbor", "n1")

@@ -51,7 +51,7 @@ func threeNodes() steering.Table {
 		Self: "n1", Nodes: []string{"n1", "n2", "n3"}, Links: []steering.Link{link},
 		Addresses: map[netip.Addr]string{vip4: steering.EntryNode, vip4.Next(): steering.EntryNode, vip6: steering.EntryNode},
 		Searches:  []steering.Search{{Addresses: []netip.Addr{vip4, vip6}, Ask: []string{"n2", "n3"}}},
-		Neighbors: []steering.Neighbors{{Way: steering.Way{Interface: "eth0", IPv4: true}, Nodes: []string{"n2", "n3"}}},
+		Neighbors: []steering.Neighbors{{Subnet: steering.Subnet{Interface: "eth0", IPv4: true}, Nodes: []string{"n2", "n3"}}},
 	}
 }
 
