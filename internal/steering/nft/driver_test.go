@@ -522,7 +522,7 @@ func sequences(t *testing.T, c *conn) (sent, received int) {
 }
 
 // Flags of TCP segments.
-const ackPSH, rst = 0x18, 0x04
+const syn, ackPSH, rst = 0x02, 0x18, 0x04
 
 // Offsets in the TCP header.
 const tcpFlags, tcpChecksum = 13, 16

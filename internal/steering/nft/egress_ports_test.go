@@ -211,3 +211,27 @@ ip route replace default via %s dev uplink; ip route add 203.0.113.1 via %[2]s; 
 		}
 	}
 }
+
+// A server goes on sending to a pod that is gone. The pod's node routes these packets back to the owner of the address.
+func TestAnswersToUnknownConnectionsDoNotCircle(t *testing.T) {
+	const sent = 300 // to ports of all nodes
+	c := newCluster(t)
+	c.addPods()
+	for _, n := range c.nodes {
+		c.nft(n, "delete table inet firewall")
+	}
+	c.owned("n1")
+	c.leaving(nil)
+	c.steers()
+	raw, server, frames := c.rawTCP(), netip.AddrPortFrom(c.hosts.Host(lab.Client).IPv4, 9000), c.countFrames()
+	// A packet goes to the owner and to the node of its port, and each of them routes it once. A search asks two nodes.
+	for flags, framesEach := range map[byte]int{syn: 4, ackPSH: 8} {
+		before := frames()
+		for i := range sent {
+			send(t, raw, segment(server, netip.AddrPortFrom(vips[0], uint16(1024+200*i)+uint16(flags)), 1, 1, flags))
+		}
+		if got := c.settled(frames) - before; got <= sent || got > framesEach*sent {
+			t.Errorf("%d packets with the flags %#x cause %d frames, want up to %d for each", sent, flags, got, framesEach)
+		}
+	}
+}
