@@ -2807,8 +2807,8 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
-                          all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
+                          egress), or "PacketFilterNotChanged" for all other errors.
                         maxLength: 64
                         type: string
                       state:
@@ -2836,8 +2836,8 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
-                          all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
+                          egress), or "PacketFilterNotChanged" for all other errors.
                         maxLength: 64
                         type: string
                       state:
@@ -2860,8 +2860,8 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
-                          all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
+                          egress), or "PacketFilterNotChanged" for all other errors.
                         maxLength: 64
                         type: string
                       state:

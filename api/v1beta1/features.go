@@ -26,8 +26,8 @@ type Feature struct {
 	State FeatureState `json:"state"`
 
 	// reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-	// "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
-	// all other errors.
+	// "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
+	// egress), or "PacketFilterNotChanged" for all other errors.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
@@ -62,5 +62,6 @@ const (
 	ReasonKernelSkipsWrites      = "KernelSkipsWrites"      // it accepts the rules, but does not change packets as they say
 	ReasonLoopbackBlocked        = "LoopbackBlocked"        // a firewall drops packets on the loopback interface
 	ReasonSourceFiltered         = "SourceFiltered"         // the network drops packets with the source address of a client
+	ReasonAddressNotUsable       = "AddressNotUsable"       // no pod of the node can use the address of its Service
 	ReasonPacketFilterNotChanged = "PacketFilterNotChanged" // any other error
 )

@@ -224,8 +224,8 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
-                          all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
+                          egress), or "PacketFilterNotChanged" for all other errors.
                         maxLength: 64
                         type: string
                       state:
@@ -253,8 +253,8 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
-                          all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
+                          egress), or "PacketFilterNotChanged" for all other errors.
                         maxLength: 64
                         type: string
                       state:
@@ -277,8 +277,8 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", or "PacketFilterNotChanged" for
-                          all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
+                          egress), or "PacketFilterNotChanged" for all other errors.
                         maxLength: 64
                         type: string
                       state:

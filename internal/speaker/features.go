@@ -20,21 +20,31 @@ func (r *reportPart) features() *v1beta1.Features {
 	status := s.status()
 	f := v1beta1.Features{
 		Steering:   featureOf(status.Steers(), status.SteeringFault()),
-		Egress:     v1beta1.Feature{State: v1beta1.FeatureUnused},
+		Egress:     s.egressFeature(),
 		ReturnPath: v1beta1.Feature{State: v1beta1.FeatureUnused},
 		Outdated:   status.Outdated,
-	}
-	switch translates := slices.ContainsFunc(s.egress, func(e serving.Egress) bool { return e.Pods > 0 }); {
-	case len(s.egress) == 0:
-	case translates || status.Phase != steering.Following:
-		f.Egress = featureOf(status.Phase == steering.Following, status.Fault)
-	case status.Verdict.Fault.Exists():
-		f.Egress = featureOf(false, status.Verdict.Fault)
 	}
 	if fault := r.returnFault(); fault.Exists() || len(status.Returned.Interfaces) > 0 {
 		f.ReturnPath = featureOf(!fault.Exists(), fault)
 	}
 	return &f
+}
+
+// egressFeature returns the state of egress. It is active if at least one pod uses the address of its Service.
+func (s *steeringPart) egressFeature() v1beta1.Feature {
+	switch status := s.status(); {
+	case len(s.egress) == 0:
+		return v1beta1.Feature{State: v1beta1.FeatureUnused}
+	case status.Phase != steering.Following:
+		return featureOf(false, status.Fault)
+	case slices.ContainsFunc(s.egress, func(e serving.Egress) bool { return e.Pods > 0 }):
+		return v1beta1.Feature{State: v1beta1.FeatureActive}
+	case status.Verdict.Fault.Exists():
+		return featureOf(false, status.Verdict.Fault)
+	}
+	first := s.egress[0]
+	message := fmt.Sprintf("the pods of Service %s cannot use its address: %s", first.Service, first.Problem)
+	return featureOf(false, steering.Fault{Reason: v1beta1.ReasonAddressNotUsable, Message: message})
 }
 
 // featureOf returns the state of a feature that the node has a use for.

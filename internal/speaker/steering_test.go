@@ -186,6 +186,38 @@ func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
 	}
 }
 
+func TestNodeReportsWhetherEgressWorks(t *testing.T) {
+	filtered := steering.Status{Phase: steering.Following}
+	filtered.Verdict.Fault.Reason = v1beta1.ReasonSourceFiltered
+	silent := steering.Status{Phase: steering.Silent, Fault: steering.Fault{Reason: v1beta1.ReasonContainerNotAnswering}}
+	works, blocked := serving.Egress{Pods: 1}, serving.Egress{Problem: "node n2 can receive the answers but cannot pass them on"}
+	for _, c := range []struct {
+		story  string
+		status steering.Status
+		egress []serving.Egress
+		state  v1beta1.FeatureState
+		reason string
+	}{
+		{"no pod asks for it", silent, nil, v1beta1.FeatureUnused, ""},
+		{"the container starts", steering.Status{}, []serving.Egress{works}, v1beta1.FeatureStarting, ""},
+		{"the container hangs", silent, []serving.Egress{works}, v1beta1.FeatureUnavailable, v1beta1.ReasonContainerNotAnswering},
+		{"one of two Services can use it", steers, []serving.Egress{blocked, works}, v1beta1.FeatureActive, ""},
+		{"this node is the cause", filtered, []serving.Egress{blocked}, v1beta1.FeatureUnavailable, v1beta1.ReasonSourceFiltered},
+		{"another node is the cause", steers, []serving.Egress{blocked}, v1beta1.FeatureUnavailable, v1beta1.ReasonAddressNotUsable},
+	} {
+		l := speakingLoop(t, &fakeBGP{}, false)
+		l.SteerBy(&fakeSteering{status: c.status})
+		l.steering.egress = c.egress
+		got := l.report.features().Egress
+		if got.State != c.state || got.Reason != c.reason {
+			t.Errorf("%s: egress is %+v, want %s with the reason %q", c.story, got, c.state, c.reason)
+		}
+		if c.reason == v1beta1.ReasonAddressNotUsable && !strings.Contains(got.Message, blocked.Problem) {
+			t.Errorf("%s: the message %q lacks the cause", c.story, got.Message)
+		}
+	}
+}
+
 func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 	one, two := []string{"eth0"}, []string{"eth0", "eth1"}
 	both := steering.Returned{Interfaces: two}
