@@ -92,14 +92,11 @@ func (k *kernel) Return(t steering.Table) ([]string, error) {
 	return k.returns.Interfaces(), err
 }
 
-func (k *kernel) Flushed() (flushed bool) {
+func (k *kernel) Flushed() bool {
 	if k.proxy == nil {
 		return false
 	}
-	err := privilege.With(privilege.NetAdmin, func() error {
-		flushed = k.proxy.Flushed(time.Now())
-		return nil
-	})
+	flushed, err := asAdmin(func() (bool, error) { return k.proxy.Flushed(time.Now()), nil })
 	return flushed && err == nil
 }
 
@@ -121,20 +118,19 @@ func (k *kernel) Apply(t steering.Table) error {
 	})
 }
 
-func (k *kernel) Inherits() (does bool) {
-	err := privilege.With(privilege.NetAdmin, func() error {
-		does = k.driver.Inherits()
-		return nil
-	})
+func (k *kernel) Inherits() bool {
+	does, err := asAdmin(func() (bool, error) { return k.driver.Inherits(), nil })
 	return does && err == nil
 }
 
-func (k *kernel) Probe(t steering.Table) (steering.Outcome, error) { return asAdmin(k.driver.Probe, t) }
+func (k *kernel) Probe(t steering.Table) (steering.Outcome, error) {
+	return asAdmin(func() (steering.Outcome, error) { return k.driver.Probe(t) })
+}
 
 // asAdmin calls a function with the capability NET_ADMIN.
-func asAdmin[T any](f func(steering.Table) (T, error), t steering.Table) (result T, err error) {
+func asAdmin[T any](f func() (T, error)) (result T, err error) {
 	err = privilege.With(privilege.NetAdmin, func() error {
-		result, err = f(t)
+		result, err = f()
 		return err
 	})
 	return result, err
@@ -155,23 +151,21 @@ func (k *kernel) Unanswered(t steering.Table) error {
 	return privilege.With(privilege.NetAdmin, func() error { return k.unanswered.Forget(t) })
 }
 
-func (k *kernel) Connections(t steering.Table) (int, error) { return asAdmin(conntrack.Connections, t) }
+func (k *kernel) Connections(t steering.Table) (int, error) {
+	return asAdmin(func() (int, error) { return conntrack.Connections(t) })
+}
 
 func (k *kernel) Lingering(t steering.Table) (network.AddressFilter, error) {
-	return asAdmin(conntrack.Lingering, t)
+	return asAdmin(func() (network.AddressFilter, error) { return conntrack.Lingering(t) })
 }
 
 func (k *kernel) PortUse(t steering.Table) (steering.PortUse, error) {
-	return asAdmin(conntrack.PortUse, t)
+	return asAdmin(func() (steering.PortUse, error) { return conntrack.PortUse(t) })
 }
 
-func (k *kernel) Packets() (p steering.Packets, err error) {
+func (k *kernel) Packets() (steering.Packets, error) {
 	if k.idle {
-		return p, nil
+		return steering.Packets{}, nil
 	}
-	err = privilege.With(privilege.NetAdmin, func() error {
-		p, err = k.driver.Packets()
-		return err
-	})
-	return p, err
+	return asAdmin(k.driver.Packets)
 }
