@@ -38,15 +38,21 @@ func (r Speakers) Members(all []*v1beta1.Speaker) (out []network.Member) {
 			Unheard: len(sp.Status.Sessions) > 0 && !sp.Status.Observing && !hasSession,
 		}}
 		for _, i := range sp.Status.Interfaces {
-			link := network.Interface{Name: i.Name, MAC: network.ParseMAC(i.MAC), ARP: i.ARP, NDP: i.NDP, Silent: i.Silent}
-			for _, subnet := range i.Subnets {
-				if p, err := netip.ParsePrefix(subnet); err == nil {
-					link.Subnets = append(link.Subnets, p.Masked())
-				}
-			}
-			m.Health.Interfaces = append(m.Health.Interfaces, link)
+			m.Health.Interfaces = append(m.Health.Interfaces, network.Interface{
+				Name: i.Name, MAC: network.ParseMAC(i.MAC), ARP: i.ARP, NDP: i.NDP, Silent: i.Silent, Subnets: Subnets(i),
+			})
 		}
 		out = append(out, m)
+	}
+	return out
+}
+
+// Subnets returns the subnets of an interface, without those that cannot be parsed.
+func Subnets(i v1beta1.SpeakerInterface) (out []netip.Prefix) {
+	for _, subnet := range i.Subnets {
+		if p, err := netip.ParsePrefix(subnet); err == nil {
+			out = append(out, p.Masked())
+		}
 	}
 	return out
 }

@@ -26,6 +26,15 @@ type Step struct {
 	Evidence []string `json:"evidence,omitempty"`
 }
 
+// add makes the first text that of the step, and further ones its evidence.
+func (s *Step) add(text string) {
+	if s.Text == "" {
+		s.Text = text
+	} else {
+		s.Evidence = append(s.Evidence, text)
+	}
+}
+
 // Explanation describes why a Service is announced or not.
 type Explanation struct {
 	Service string   `json:"service"`

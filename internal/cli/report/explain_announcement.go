@@ -188,11 +188,7 @@ func (e *explainer) currentAnnouncements(addr netip.Addr) {
 			continue
 		}
 		announced = announced || a.Role != v1beta1.RoleNone && !a.withoutSession() && (!a.observed() || e.Observes())
-		if step.Text == "" {
-			step.Text = a.describe(e.Now)
-		} else {
-			step.Evidence = append(step.Evidence, a.describe(e.Now))
-		}
+		step.add(a.describe(e.Now))
 	}
 	advice := ""
 	switch {

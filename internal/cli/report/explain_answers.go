@@ -10,6 +10,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/planner"
+	"heraldlb.io/herald/internal/reports"
 )
 
 // answers describes by which way answers to clients in other networks leave the announcing nodes, unless there is only one.
@@ -35,16 +36,10 @@ func (e *explainer) answers(o planner.Outlook) {
 			const format = "leave node %s by the interface and the router by which the requests came (%s)"
 			text = fmt.Sprintf(format, sp.Name, strings.Join(path.Interfaces, ", "))
 		}
-		if step.Text == "" {
-			step.Text = text
-		} else {
-			step.Evidence = append(step.Evidence, text)
-		}
+		step.add(text)
 	}
-	if text := e.bypassed(o); step.Text == "" {
-		step.Text = text
-	} else if text != "" {
-		step.Evidence = append(step.Evidence, text)
+	if text := e.bypassed(o); text != "" {
+		step.add(text)
 	}
 	if step.Text != "" {
 		e.step(step, "see docs/return-path.md")
@@ -75,12 +70,7 @@ func (e *explainer) bypassed(o planner.Outlook) string {
 // subnetsWithRouters returns the subnets of the interfaces on which a speaker has a BGP peer.
 func subnetsWithRouters(s v1beta1.SpeakerStatus) (out []netip.Prefix) {
 	for _, i := range s.Interfaces {
-		var subnets []netip.Prefix
-		for _, text := range i.Subnets {
-			if subnet, err := netip.ParsePrefix(text); err == nil {
-				subnets = append(subnets, subnet)
-			}
-		}
+		subnets := reports.Subnets(i)
 		isOnLink := func(session v1beta1.BGPSession) bool {
 			router, _ := netip.ParseAddr(session.Address) // no subnet contains the zero Addr
 			return slices.ContainsFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(router) })
