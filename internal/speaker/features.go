@@ -37,8 +37,10 @@ func (s *steeringPart) egressFeature() v1beta1.Feature {
 		return v1beta1.Feature{State: v1beta1.FeatureUnused}
 	case status.Phase != steering.Following:
 		return featureOf(false, status.Fault)
-	case slices.ContainsFunc(s.egress, func(e serving.Egress) bool { return e.Pods > 0 }):
+	case slices.ContainsFunc(s.egress, func(e serving.Egress) bool { return status.Translated(e.Pods) > 0 }):
 		return v1beta1.Feature{State: v1beta1.FeatureActive}
+	case slices.ContainsFunc(s.egress, func(e serving.Egress) bool { return len(e.Pods) > 0 }):
+		return v1beta1.Feature{State: v1beta1.FeatureStarting}
 	case status.Verdict.Fault.Exists():
 		return featureOf(false, status.Verdict.Fault)
 	}
@@ -109,20 +111,24 @@ func (s *steeringPart) connectionsLeft() (left *int32, known bool) {
 	return &few, true
 }
 
-// egressStatus returns how the pods of this node connect to the outside.
+// egressStatus returns how the pods of this node connect to the outside. A pod counts only when the kernel has its rules.
 func (s *steeringPart) egressStatus() (out []v1beta1.EgressStatus) {
 	status := s.status()
 	for _, e := range s.egress[:min(len(s.egress), v1beta1.MaxEgress)] {
-		if status.Phase != steering.Following {
+		pods := status.Translated(e.Pods)
+		switch {
+		case status.Phase != steering.Following:
 			now := "they have the address of the node"
 			if e.Required { // what forbids other addresses stays in the kernel
 				now = "new ones are dropped if the pod has used the address before, and otherwise have the address of the node"
 			}
 			why := cmp.Or(status.Fault.Message, "the steering container is starting")
-			e.Pods, e.Problem = 0, fmt.Sprintf("this node cannot translate their connections, so %s: %s", now, why)
+			pods, e.Problem = 0, fmt.Sprintf("this node cannot translate their connections, so %s: %s", now, why)
+		case pods < len(e.Pods) && e.Problem == "":
+			e.Problem = "the steering container is still writing their rules"
 		}
 		out = append(out, v1beta1.EgressStatus{
-			Namespace: e.Service.Namespace, Name: e.Service.Name, Pods: int32(e.Pods), Problem: cut(e.Problem),
+			Namespace: e.Service.Namespace, Name: e.Service.Name, Pods: int32(pods), Problem: cut(e.Problem),
 		})
 	}
 	return out

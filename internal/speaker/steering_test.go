@@ -186,11 +186,22 @@ func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
 	}
 }
 
+// exits lets pods use an address. The pods have the addresses 10.244.1.1, 10.244.1.2 and so on.
+func exits(addr string, pods byte) map[netip.Addr]steering.Exit {
+	out := map[netip.Addr]steering.Exit{}
+	for i := range pods {
+		out[netip.AddrFrom4([4]byte{10, 244, 1, i + 1})] = steering.Exit{Address: netip.MustParseAddr(addr)}
+	}
+	return out
+}
+
 func TestNodeReportsWhetherEgressWorks(t *testing.T) {
 	filtered := steering.Status{Phase: steering.Following}
 	filtered.Verdict.Fault.Reason = v1beta1.ReasonSourceFiltered
 	silent := steering.Status{Phase: steering.Silent, Fault: steering.Fault{Reason: v1beta1.ReasonContainerNotAnswering}}
-	works, blocked := serving.Egress{Pods: 1}, serving.Egress{Problem: "node n2 can receive the answers but cannot pass them on"}
+	works := serving.Egress{Pods: exits("192.0.2.100", 1)}
+	blocked := serving.Egress{Problem: "node n2 can receive the answers but cannot pass them on"}
+	translates := with(steers, func(s *steering.Status) { s.Exits = works.Pods })
 	for _, c := range []struct {
 		story  string
 		status steering.Status
@@ -201,7 +212,8 @@ func TestNodeReportsWhetherEgressWorks(t *testing.T) {
 		{"no pod asks for it", silent, nil, v1beta1.FeatureUnused, ""},
 		{"the container starts", steering.Status{}, []serving.Egress{works}, v1beta1.FeatureStarting, ""},
 		{"the container hangs", silent, []serving.Egress{works}, v1beta1.FeatureUnavailable, v1beta1.ReasonContainerNotAnswering},
-		{"one of two Services can use it", steers, []serving.Egress{blocked, works}, v1beta1.FeatureActive, ""},
+		{"the container is writing the rules", steers, []serving.Egress{blocked, works}, v1beta1.FeatureStarting, ""},
+		{"one of two Services can use it", translates, []serving.Egress{blocked, works}, v1beta1.FeatureActive, ""},
 		{"this node is the cause", filtered, []serving.Egress{blocked}, v1beta1.FeatureUnavailable, v1beta1.ReasonSourceFiltered},
 		{"another node is the cause", steers, []serving.Egress{blocked}, v1beta1.FeatureUnavailable, v1beta1.ReasonAddressNotUsable},
 	} {
@@ -269,11 +281,34 @@ func TestFullSourcePortsAreReported(t *testing.T) {
 	}
 }
 
+// On a busy node, the container can take a second to write rules. Until then, pods have the address of their node.
+func TestPodsCountWhenTheKernelHasTheirRules(t *testing.T) {
+	planned := exits("192.0.2.100", 2)
+	for _, c := range []struct {
+		story   string
+		written map[netip.Addr]steering.Exit
+		pods    int32
+	}{
+		{"the kernel has no rules yet", nil, 0},
+		{"it has those for the Service's former address", exits("192.0.2.101", 2), 0},
+		{"the second pod is new", exits("192.0.2.100", 1), 1},
+		{"it has all", planned, 2},
+		{"it also has those of a third pod", exits("192.0.2.100", 3), 2},
+	} {
+		l := speakingLoop(t, &fakeBGP{}, false)
+		l.SteerBy(&fakeSteering{status: with(steers, func(s *steering.Status) { s.Exits = c.written })})
+		l.steering.egress = []serving.Egress{{Pods: planned}}
+		if got := l.steering.egressStatus()[0]; got.Pods != c.pods || (got.Problem == "") != (c.pods == 2) {
+			t.Errorf("%s: the node reports %+v, want %d pods, and a problem unless these are all", c.story, got, c.pods)
+		}
+	}
+}
+
 // The kernel goes on without the steering container. What it does then depends on the policy.
 func TestNodeReportsWhatHappensToConnectionsThatItDoesNotTranslate(t *testing.T) {
 	l := speakingLoop(t, &fakeBGP{}, false)
 	l.SteerBy(&fakeSteering{status: silent})
-	l.steering.egress = []serving.Egress{{Pods: 1}, {Pods: 1, Required: true}}
+	l.steering.egress = []serving.Egress{{Pods: exits("192.0.2.100", 1)}, {Pods: exits("192.0.2.100", 1), Required: true}}
 	for i, want := range []string{"so they have the address of the node: so it is", "so new ones are dropped if the pod has used the address before"} {
 		if got := l.steering.egressStatus()[i]; got.Pods != 0 || !strings.Contains(got.Problem, want) {
 			t.Errorf("%+v, want %q", got, want)

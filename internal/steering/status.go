@@ -1,6 +1,10 @@
 package steering
 
-import "heraldlb.io/herald/internal/network"
+import (
+	"net/netip"
+
+	"heraldlb.io/herald/internal/network"
+)
 
 // Fault is why a feature of the steering container does not work on this node. The zero Fault means none.
 type Fault struct {
@@ -19,7 +23,7 @@ type Phase int
 const (
 	// Starting: the container has not answered yet. The kernel may have the rules of an earlier one.
 	Starting Phase = iota
-	// Following: the kernel has the rules for the last Table.
+	// Following: the kernel has the rules for the last Table that the container has answered to.
 	Following
 	// Refusing: the container cannot write rules, or is not to.
 	Refusing
@@ -48,6 +52,8 @@ type Status struct {
 	// the moment that the kernel stops serving it.
 	Lingering network.AddressFilter
 
+	// Exits are the pods for which the kernel has rules, see Egress.Pods. The container may still be writing those of a later Table.
+	Exits map[netip.Addr]Exit
 	// PortsFull is the destination to which pods of this node can soon open no more connections, or an empty text.
 	PortsFull string
 	// PortsElsewhere are the source ports of other nodes from which the pods of this one have connections; nil if that is not
@@ -57,6 +63,16 @@ type Status struct {
 
 // Steers reports whether the kernel passes packets to other nodes, and has been seen to do it right.
 func (s Status) Steers() bool { return s.Phase == Following && s.Verdict.Works }
+
+// Translated returns how many of these pods already leave the cluster in this way.
+func (s Status) Translated(pods map[netip.Addr]Exit) (n int) {
+	for pod, exit := range pods {
+		if s.Exits[pod] == exit {
+			n++
+		}
+	}
+	return n
+}
 
 // SteeringFault returns why the kernel does not steer. There is no fault if it steers, or will soon.
 func (s Status) SteeringFault() Fault {

@@ -20,9 +20,9 @@ import (
 // Egress is how the pods of a Service on this node connect to the outside.
 type Egress struct {
 	Service  types.NamespacedName
-	Required bool   // the policy
-	Pods     int    // how many pod addresses use an address of the Service
-	Problem  string // why others do not; "" if there are none
+	Required bool                         // the policy
+	Pods     map[netip.Addr]steering.Exit // those that are to use an address of the Service
+	Problem  string                       // why others do not; "" if there are none
 }
 
 // applicant is a Service whose pods are to use its addresses.
@@ -80,7 +80,7 @@ func (s *Planner) Egress(links []steering.Link, now time.Time) (steering.Egress,
 	}
 	var reports []Egress
 	for _, a := range applicants {
-		report := Egress{Service: a.key, Required: a.required}
+		report := Egress{Service: a.key, Required: a.required, Pods: map[netip.Addr]steering.Exit{}}
 		for _, pod := range slices.SortedFunc(maps.Keys(a.Pods), netip.Addr.Compare) {
 			if a.Pods[pod] != s.cluster.Self {
 				continue
@@ -88,11 +88,11 @@ func (s *Planner) Egress(links []steering.Link, now time.Time) (steering.Egress,
 			if problem := plan.add(a, pod); problem != "" {
 				report.Problem = problem
 			} else {
-				report.Pods++
+				report.Pods[pod] = plan.Pods[pod]
 				plan.keepPorts(a, pod)
 			}
 		}
-		if report.Pods > 0 || report.Problem != "" {
+		if len(report.Pods) > 0 || report.Problem != "" {
 			reports = append(reports, report)
 		}
 	}

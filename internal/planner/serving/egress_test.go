@@ -32,7 +32,7 @@ func leaves(e steering.Egress, reports []Egress) string {
 		out = append(out, "as n1")
 	}
 	for _, r := range reports {
-		out = append(out, strings.TrimSpace(fmt.Sprintf("%s %d %s", r.Service.Name, r.Pods, r.Problem)))
+		out = append(out, strings.TrimSpace(fmt.Sprintf("%s %d %s", r.Service.Name, len(r.Pods), r.Problem)))
 	}
 	return strings.Join(out, "; ")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -276,6 +277,23 @@ func TestOnlyAnswersAreSent(t *testing.T) {
 	if _, n := k.last(); n > 0 || c.Status().Fault != disabled {
 		t.Errorf("%d tables were applied, and the node is not ready because of %v, want %v", n, c.Status().Fault, disabled)
 	}
+}
+
+func TestExitsAreThoseThatTheKernelHas(t *testing.T) {
+	k := &kernel{}
+	c := connected(t, k)
+	pod := netip.MustParseAddr("10.244.1.2")
+	before := map[netip.Addr]steering.Exit{pod: {Address: netip.MustParseAddr("192.0.2.1")}}
+	after := map[netip.Addr]steering.Exit{pod: {Address: netip.MustParseAddr("192.0.2.2")}}
+	c.Steer(steering.Table{Egress: steering.Egress{Pods: before}})
+	eventually(t, "the pod uses the first address", func() bool { return c.Status().Translated(before) == 1 })
+	k.change(func() { // the kernel accepts no Table in the meantime
+		c.Steer(steering.Table{Egress: steering.Egress{Pods: after}})
+		if got := c.Status().Exits; !maps.Equal(got, before) {
+			t.Errorf("while the kernel is busy, the pods leave by %v, want %v", got, before)
+		}
+	})
+	eventually(t, "the pod uses the second address", func() bool { return c.Status().Translated(after) == 1 })
 }
 
 // The kernel's table can be large. Meanwhile, the agent follows changes, such as the death of a node.

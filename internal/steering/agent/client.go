@@ -277,6 +277,9 @@ func (c *Client) record(r request, answer response, sent *steering.Table) {
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
 		s.Flushed, s.Lingering, s.Connections, s.Counted = answer.Flushed, answer.Lingering, answer.Connections, r.Count
+		if r.Table != nil {
+			s.Exits = r.Table.Egress.Pods
+		}
 		if answer.Fault.Exists() {
 			s.Phase, s.Counted, s.Verdict = steering.Refusing, false, steering.Verdict{}
 		}
