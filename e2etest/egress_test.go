@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
@@ -103,13 +104,18 @@ func (s steeringSetup) leave(t *testing.T) *leavers {
 	out := &leavers{server: startOutside(t), addrs: slices.SortedFunc(slices.Values(slices.Concat(s.lan, s.routed)), netip.Addr.Compare)}
 	apply(t, app.Deployment{Name: "leaver", Replicas: nodes}.Manifest())
 	within(t, 30*time.Second, func(ctx context.Context) error { return install.DeploymentReady(ctx, kube, "default", "leaver") })
-	for name, selects := range map[string]string{"steered": "testapp", "steered-by-router": "leaver"} {
-		if _, err := cluster.Kubectl(t.Context(), "patch", "service", name, "--patch",
-			fmt.Sprintf(`{"metadata": {"annotations": {"heraldlb.io/egress": "true"}}, "spec": {"selector": {"app": %q}}}`, selects)); err != nil {
+	// The second Service gets other pods. Until speakers know these, they report a conflict with the first one, so the order matters.
+	for _, svc := range []struct{ name, selects string }{{"steered", "testapp"}, {"steered-by-router", "leaver"}} {
+		patch := fmt.Sprintf(`{"metadata": {"annotations": {"heraldlb.io/egress": "true"}}, "spec": {"selector": {"app": %q}}}`, svc.selects)
+		if _, err := cluster.Kubectl(t.Context(), "patch", "service", svc.name, "--patch", patch); err != nil {
 			t.Fatal(err)
 		}
-		waitForEgress(t, name)
-		out.pods = append(out.pods, connectFromPods(t, selects)...)
+		pods, err := kube.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{LabelSelector: "app=" + svc.selects})
+		if err != nil {
+			t.Fatal(err)
+		}
+		waitForEgress(t, svc.name, pods.Items)
+		out.pods = append(out.pods, connectFromPods(t, pods.Items)...)
 	}
 	if len(out.pods) != 2*nodes {
 		t.Fatalf("%d pods have connections, want %d", len(out.pods), 2*nodes)
@@ -135,16 +141,12 @@ func (l *leavers) check(t *testing.T, when, dead string) {
 	}
 }
 
-// connectFromPods opens connections from each pod of a Deployment to the server.
-func connectFromPods(t *testing.T, deployment string) (out []*leaver) {
+// connectFromPods opens connections from each pod to the server.
+func connectFromPods(t *testing.T, pods []corev1.Pod) (out []*leaver) {
 	t.Helper()
 	const connections = 5
-	pods, err := kube.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{LabelSelector: "app=" + deployment})
-	if err != nil {
-		t.Fatal(err)
-	}
 	remote := cluster.Host(lab.Remote)
-	for _, pod := range pods.Items {
+	for _, pod := range pods {
 		l := &leaver{Pod: pod}
 		dial := probe.FromPod(cluster.Dialer(pod.Spec.NodeName), hostPort(netip.MustParseAddr(pod.Status.PodIP), app.HTTPPort))
 		for _, to := range []netip.Addr{remote.IPv4, remote.IPv6} {
@@ -155,6 +157,7 @@ func connectFromPods(t *testing.T, deployment string) (out []*leaver) {
 			t.Cleanup(func() { h.Stop() })
 			l.held = append(l.held, h)
 		}
+		var err error
 		if l.udp, err = dial(t.Context(), "udp", hostPort(remote.IPv4, app.EchoPort)); err != nil {
 			t.Fatal(err)
 		}
@@ -186,10 +189,26 @@ func (l *leaver) broken() error {
 	return nil
 }
 
-// waitForEgress waits until the pods of a Service use its addresses.
-func waitForEgress(t *testing.T, name string) {
+// waitForEgress waits until the pods of a Service use its addresses. The Service's condition alone is not enough, because it is
+// true as soon as the first node has reported.
+func waitForEgress(t *testing.T, name string, pods []corev1.Pod) {
 	t.Helper()
+	podAddresses := map[string]int32{} // by node
+	for _, pod := range pods {
+		podAddresses[pod.Spec.NodeName] += int32(len(pod.Status.PodIPs))
+	}
+	admin := client(t, "")
 	within(t, 20*time.Second, func(ctx context.Context) error {
+		for node, count := range podAddresses {
+			s, err := speaker(ctx, admin, node)
+			if err != nil {
+				return err
+			}
+			want := v1beta1.EgressStatus{Namespace: "default", Name: name, Pods: count}
+			if !slices.Contains(s.Status.Egress, want) {
+				return fmt.Errorf("node %s reports %+v, want %+v", node, s.Status.Egress, want)
+			}
+		}
 		svc, err := kube.CoreV1().Services("default").Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
