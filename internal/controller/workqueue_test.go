@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/watchdog"
 )
 
@@ -109,6 +110,29 @@ func TestRevertedWriteIsRepeatedWithIncreasingDelays(t *testing.T) {
 		q.Add(service1("web", 1))
 		if took := q.until(func() bool { return len(pauses) == 14 }); took > 10*time.Millisecond {
 			t.Errorf("an old write's repetition waited %v", took)
+		}
+	})
+}
+
+func TestRevertedAnnotationsDelayNoOtherField(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const reverted = 8
+		writes, fields := 0, map[string]string{kube.AnnotationField + "pool": "lan"}
+		q := queueForTest(t, func(q *testQueue, s queueKey) {
+			if q.write(t.Context(), s, "", fields, takes(0)) {
+				if writes++; writes < reverted {
+					q.Add(s)
+				}
+			}
+		})
+		q.Add(service1("web", 1))
+		if took := q.until(func() bool { return writes == reverted }); took < repeatPause(reverted-1) {
+			t.Errorf("the annotation was written %d times within %v", reverted, took)
+		}
+		fields["status.loadBalancer"] = "192.0.2.7"
+		q.Add(service1("web", 1))
+		if took := q.until(func() bool { return writes > reverted }); took > 10*time.Millisecond {
+			t.Errorf("the address waited %v", took)
 		}
 	})
 }
