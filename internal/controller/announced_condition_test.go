@@ -227,6 +227,7 @@ func serviceWrites(w *world) (n int) {
 
 func TestServiceReportsWhichNodeAnnouncesIt(t *testing.T) {
 	w := newWorld(t)
+	w.unsettledDelay = 300 * time.Millisecond
 	w.pool("lan", "192.0.2.1-192.0.2.9")
 	w.node("n1")
 	w.node("n2")
@@ -278,6 +279,7 @@ func TestReportsOfMissingSpeakersAreNotCurrent(t *testing.T) {
 	const from, lost = "True Announced 192.0.2.1 is announced by L2 from node n1",
 		"Unknown NodesNotReady 192.0.2.1 was announced by L2 from node n1, but those speakers are gone or their Nodes are not Ready: see heraldctl speakers"
 	w := newWorld(t)
+	w.unsettledDelay = 300 * time.Millisecond
 	w.pool("lan", "192.0.2.1")
 	for _, node := range []string{"n1", "n2", "n3"} {
 		w.node(node)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -37,6 +38,8 @@ type world struct {
 	source     func(*kube.Client, prometheus.Registerer) kube.ConfigSource
 	perService bool // see Options
 	observe    bool
+	// unsettledDelay replaces the constant. By default the delay never ends, because its writes would disturb tests that count writes.
+	unsettledDelay time.Duration
 }
 
 func newWorld(t *testing.T) *world { return worldOf(t, kubetest.New(t)) }
@@ -63,7 +66,7 @@ func (w *world) launch(pause time.Duration, class string) (c *Controller, stop f
 	c = New(Options{Client: client, Config: w.source(client, w.registry), Events: events, Logger: log.NewNopLogger(), Registry: w.registry, Class: class, PerService: w.perService, Observe: w.observe})
 	c.pause, c.settles = pause, 300*time.Millisecond
 	if c.speakers != nil {
-		c.speakers.unsettledDelay = 300 * time.Millisecond
+		c.speakers.unsettledDelay = cmp.Or(w.unsettledDelay, time.Hour)
 	}
 	if c.Ready() == nil {
 		w.t.Error("ready before anything was read")
