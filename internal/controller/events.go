@@ -79,8 +79,8 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 		all = append(all, event{true, eventAllocationFailed, c.Message, nil, c.Reason})
 	}
 	for _, ignored := range service.Ignored(e.svc) {
-		if had := service.Condition(e.svc); want.Allocated != nil && (had == nil || !strings.Contains(had.Message, ignored)) {
-			all = append(all, event{true, eventAnnotationIgnored, ignored, nil, ""})
+		if had := service.Condition(e.svc); want.Allocated != nil && (had == nil || !strings.Contains(had.Message, ignored.Why)) {
+			all = append(all, event{true, eventAnnotationIgnored, ignored.String(), nil, ""})
 		}
 	}
 	if c, had := want.Announced, service.Announced(e.svc); neverAnnounced(c, had) {
@@ -119,7 +119,10 @@ func released(addr netip.Addr, now []netip.Addr) string {
 func condition(e *serviceState) *metav1.Condition {
 	c := &metav1.Condition{Type: service.ConditionAllocated}
 	c.Status, c.Reason = verdict(e)
-	details := service.Ignored(e.svc)
+	var details []string
+	for _, ignored := range service.Ignored(e.svc) {
+		details = append(details, ignored.String())
+	}
 	if e.refusal != nil {
 		details = append([]string{e.refusal.Message}, details...)
 	}

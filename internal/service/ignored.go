@@ -1,7 +1,6 @@
 package service
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,11 +10,14 @@ import (
 // prefix begins the names of all annotations that Herald reads from Services.
 const prefix = "heraldlb.io/"
 
-// known are the annotations of Services with this prefix.
-var known = []string{
-	AnnotationAddressPool, AnnotationAddresses, AnnotationAllowSharedIP, AnnotationAllowSharedNamespaces, AnnotationEgress, AnnotationTry,
-	AnnotationPool, AnnotationAllocated, // written by Herald
+// requests are the annotations with this prefix that users set.
+var requests = []string{
+	AnnotationAddressPool, AnnotationAddresses, AnnotationAllowSharedIP, AnnotationAllowSharedNamespaces,
+	AnnotationEgress, AnnotationTry,
 }
+
+// known also has those that Herald writes.
+var known = slices.Concat(requests, []string{AnnotationPool, AnnotationAllocated})
 
 // others are requests to other load balancers, with ours for the same.
 var others = map[string]string{
@@ -31,18 +33,26 @@ var others = map[string]string{
 // mostIgnored limits the annotations that are reported, because each causes an event.
 const mostIgnored = 5
 
-// Ignored returns what a Service requests by annotations that have no effect, and what to use instead, one sentence for each annotation.
-func Ignored(svc *corev1.Service) (out []string) {
+// IgnoredAnnotation is a request of a Service that has no effect.
+type IgnoredAnnotation struct {
+	Why    string // names the annotation
+	Remedy string
+}
+
+func (i IgnoredAnnotation) String() string { return i.Why + ": " + i.Remedy }
+
+// Ignored returns the annotations of a Service that have no effect.
+func Ignored(svc *corev1.Service) (out []IgnoredAnnotation) {
 	for name := range svc.Annotations {
 		word, ours := strings.CutPrefix(name, prefix)
 		switch instead, other := others[name]; {
 		case ours && !slices.Contains(known, name):
-			out = append(out, fmt.Sprintf("Herald has no annotation %s for Services: %s", name, insteadOf(word)))
+			out = append(out, IgnoredAnnotation{"Herald has no annotation " + name + " for Services", insteadOf(word)})
 		case other && svc.Annotations[instead] == "" && svc.Spec.LoadBalancerIP == "":
-			out = append(out, fmt.Sprintf("%s is a request to another load balancer: use %s", name, instead))
+			out = append(out, IgnoredAnnotation{name + " is a request to another load balancer", "use " + instead})
 		}
 	}
-	slices.Sort(out)
+	slices.SortFunc(out, func(x, y IgnoredAnnotation) int { return strings.Compare(x.Why, y.Why) })
 	return out[:min(len(out), mostIgnored)]
 }
 
@@ -61,7 +71,7 @@ func insteadOf(word string) string {
 		}
 	}
 	if best == "" {
-		return "remove it, or see docs/configuration.md for those that exist"
+		return "remove it, or use one of " + strings.Join(requests, ", ")
 	}
 	return "use " + best
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -156,8 +155,7 @@ func (e *explainer) request() bool {
 		text += "; Herald ignores its spec.externalIPs: use the annotation " + service.AnnotationAddresses + " instead"
 	}
 	for _, ignored := range service.Ignored(e.svc) {
-		what, remedy, _ := strings.Cut(ignored, ": ")
-		e.step(Step{Title: "Request", Verdict: VerdictWarning, Text: what}, remedy)
+		e.step(Step{Title: "Request", Verdict: VerdictWarning, Text: ignored.Why}, ignored.Remedy)
 	}
 	return e.ok("Request", text)
 }

@@ -77,8 +77,7 @@ func ignoredAnnotations(s *Snapshot, _ *Status) (out []Finding) {
 			continue
 		}
 		for _, ignored := range service.Ignored(&svc) {
-			what, remedy, _ := strings.Cut(ignored, ": ")
-			out = append(out, warning("Service/"+svc.Namespace+"/"+svc.Name, "AnnotationIgnored", what, remedy))
+			out = append(out, warning("Service/"+svc.Namespace+"/"+svc.Name, "AnnotationIgnored", ignored.Why, ignored.Remedy))
 		}
 	}
 	return out
