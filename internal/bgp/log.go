@@ -62,10 +62,13 @@ func (l logHandler) Handle(_ context.Context, r slog.Record) error {
 	return level.Debug(l.logger).Log(kv...)
 }
 
-// describeConnectError adds the likely reasons to a timeout. Hosts drop packets with a wrong TCP MD5 password.
+// describeConnectError adds the likely reasons to an error, of which GoBGP logs only the text.
 func describeConnectError(err string) string {
-	if strings.HasSuffix(err, "timeout") {
+	switch {
+	case strings.HasSuffix(err, "timeout"): // hosts drop packets with a wrong TCP MD5 password
 		return "no answer: packets are dropped on the way, or the passwords of the two sides differ (" + err + ")"
+	case strings.HasSuffix(err, "connection refused"):
+		return err + ": start BGP on the router, and add the nodes as neighbors"
 	}
 	return err
 }

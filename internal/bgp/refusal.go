@@ -224,6 +224,8 @@ var remedies = map[[2]uint8]string{
 	{wire.BGP_ERROR_OPEN_MESSAGE_ERROR, roleMismatch}:                              "the router requires a BGP role, which Herald does not support: remove this requirement for this node",
 	{wire.BGP_ERROR_CEASE, wire.BGP_ERROR_SUB_CONNECTION_COLLISION_RESOLUTION}:     "the router already has a session with this address of the node: check whether another program on the node speaks BGP, and set sourceAddress",
 	{wire.BGP_ERROR_CEASE, wire.BGP_ERROR_SUB_CONNECTION_REJECTED}:                 "the router does not have this node as a neighbor, or the neighbor is shut down",
+	{wire.BGP_ERROR_CEASE, wire.BGP_ERROR_SUB_MAXIMUM_NUMBER_OF_PREFIXES_REACHED}: "raise the router's prefix limit for the nodes, " +
+		"or announce fewer routes: share addresses, or set aggregationLength in the BGPAdvertisement",
 }
 
 // describeNotification returns the meaning of a NOTIFICATION message, and what to do about it.
