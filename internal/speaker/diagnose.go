@@ -16,7 +16,6 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
-	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
@@ -121,24 +120,28 @@ func (d *diagnosis) update(c *changes) time.Time {
 		return c.now.Add(diagnoseEvery / 10) // another node announces it
 	}
 	d.busy = true
-	uplinks := slices.DeleteFunc(slices.Clone(d.links.interfaces), func(i network.Interface) bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Values(d.state.Members)), func(m network.Member) bool {
-			return m.Node != d.node && i.SameLink(m.Health.Interfaces) != nil
-		})
-	})
-	go func() { d.done <- finding{next, d.diagnose(next, uplinks)} }()
+	svc := d.state.Services[next]
+	w := way{entries: d.entries(), local: !svc.IPv4.Anywhere && !svc.IPv6.Anywhere}
+	go func() { d.done <- finding{next, d.diagnose(next, w)} }()
 	return time.Time{}
 }
 
+// way is what the traffic of a Service passes on this node. Only that can be the cause of its failure.
+type way struct {
+	entries []string // the interfaces on which requests arrive
+	local   bool     // the node forwards requests only to its own pods
+}
+
 // diagnose looks at what Herald can see on this node: the service proxy, the way to the pods, and a setting of bridges.
-func (d *diagnosis) diagnose(key types.NamespacedName, uplinks []network.Interface) (why reasons) {
+func (d *diagnosis) diagnose(key types.NamespacedName, w way) (why reasons) {
 	if health := d.servicePath(); health == kubeproxy.Silent || health == kubeproxy.Unhealthy {
 		text := "the service proxy of node " + d.node + " does not work: check kube-proxy there"
 		return reasons{text, text}
 	}
-	four, six := d.unreachablePods(key)
+	four, six := d.unreachablePods(key, w)
 	if len(four)+len(six) > 0 {
-		const format = "node %s does not reach the pods on %s: check the network plugin, and firewalls between these nodes"
+		const format = "node %s does not reach the pods on %s: " +
+			"check the network plugin, firewalls, and whether NetworkPolicies admit the nodes"
 		if len(four) > 0 {
 			why.v4 = fmt.Sprintf(format, d.node, reports.Nodes(four))
 		}
@@ -147,26 +150,30 @@ func (d *diagnosis) diagnose(key types.NamespacedName, uplinks []network.Interfa
 		}
 		return why
 	}
+	if w.local { // a bridge loses only packets that are forwarded to other nodes
+		return why
+	}
 	const format = "%s of node %s is a bridge whose packets also pass the IP firewall: set net.bridge.%s to 0"
-	for _, i := range uplinks {
-		if filtersBridge(i.Name, "iptables") {
-			why.v4 = fmt.Sprintf(format, i.Name, d.node, "bridge-nf-call-iptables")
+	for _, name := range w.entries {
+		if filtersBridge(name, "iptables") {
+			why.v4 = fmt.Sprintf(format, name, d.node, "bridge-nf-call-iptables")
 		}
-		if filtersBridge(i.Name, "ip6tables") {
-			why.v6 = fmt.Sprintf(format, i.Name, d.node, "bridge-nf-call-ip6tables")
+		if filtersBridge(name, "ip6tables") {
+			why.v6 = fmt.Sprintf(format, name, d.node, "bridge-nf-call-ip6tables")
 		}
 	}
 	return why
 }
 
 // unreachablePods returns the nodes on which no pod of a Service answers this node, by IPv4 and by IPv6.
-func (d *diagnosis) unreachablePods(key types.NamespacedName) (four, six []string) {
+func (d *diagnosis) unreachablePods(key types.NamespacedName, w way) (four, six []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), diagnoseTimeout)
 	defer cancel()
 	pods, err := d.pods(ctx, key)
 	if err != nil {
 		return nil, nil // the next attempt may succeed
 	}
+	pods = slices.DeleteFunc(pods, func(p kube.Pod) bool { return w.local && p.Node != d.node })
 	type side struct {
 		node string
 		v4   bool
