@@ -89,6 +89,7 @@ generate: metrics-doc ## update generated files: deep copies, CRDs, manifests/, 
 	$(GO) run ./internal/tools/crdfields -w docs/configuration.md
 	$(GO) run ./internal/tools/crdfields -w -reported docs/status.md
 	$(GO) run ./internal/tools/chartvalues -w charts/herald/README.md
+	$(GO) test ./internal/problem -run '^TestReferenceIsUpToDate$$' -update
 	$(GO) test ./internal/cli/migrate -run '^TestTheDocumentation' -update
 	$(GO) test ./e2etest/situations/page -run '^TestPageIsUpToDate$$' -update
 	@$(MAKE) --no-print-directory manifests

@@ -30,7 +30,7 @@ var floors = [][]string{
 		"internal/steering/rules", "internal/steering/conntrack", "internal/steering/proxy"},
 	{"internal/steering", "internal/netfilter", "internal/netmon", "internal/cluster", "internal/reports",
 		"internal/cluster/clustertest", "internal/planner/plannertest"},
-	{"internal/network", "internal/ruleset"},
+	{"internal/network", "internal/ruleset", "internal/problem"},
 	{"internal/bgp/bfd", "internal/bgp/unnumbered", "internal/config", "internal/service", "internal/election"},
 	{"api/v1beta1"},
 	{"internal/text", "internal/kube/kubetest/apiserver"},
@@ -47,7 +47,7 @@ var anywhere = []string{"internal/cmdline", "internal/idle", "internal/metrics",
 var pure = []string{"internal/config", "internal/service", "internal/election", "internal/network", "internal/ruleset",
 	"internal/steering", "internal/steering/rules", "internal/cluster", "internal/reports", "internal/planner",
 	"internal/planner/owner", "internal/planner/routes", "internal/planner/serving", "internal/ipam", "internal/cli/migrate",
-	"internal/text", "api/v1beta1"}
+	"internal/problem", "internal/text", "api/v1beta1"}
 
 // impure are the import paths, with all below them, that no pure package may reach.
 var impure = []string{

@@ -2015,6 +2015,15 @@ spec:
                 - outside
                 - total
                 type: object
+              usedByHosts:
+                description: |-
+                  usedByHosts lists addresses of the pool that are not assigned, because a host outside the cluster had them first,
+                  at most 100.
+                items:
+                  type: string
+                maxItems: 100
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         required:
         - spec
@@ -2654,16 +2663,7 @@ spec:
                 description: |-
                   conditions of the speaker. "Ready" reports whether it can announce addresses, and if not, why.
                   "ServicePathHealthy" reports whether the node's service proxy is healthy. The other conditions are present only
-                  while they are true. "ReversePathFiltered": the node's kernel drops packets of some clients. "PrefixLimitNear":
-                  routers send so many prefixes that their sessions may be closed. "UDPBlocked": a firewall between nodes drops
-                  UDP. "GossipTruncated": the node has too many networks to report all of them to the other speakers. "LinkSilent":
-                  no neighbor answers on some interfaces. "NotSteering": the node serves only what reaches it, although an
-                  advertisement has distribution AllNodes, or because steering has failed on it. "ReturnPathLost": answers follow
-                  the node's routes, because the return path has failed on it. Both have the reasons of status.features.
-                  "ConntrackFull": the node's kernel drops new connections, because its connection tracking table
-                  is full. "NoReturnRoute": the node has no default route, so distant clients of some addresses get no replies.
-                  "EgressPortsFull": pods can soon open no more connections to a destination with the address of their Service.
-                  "DetectionTooFast": running nodes are declared dead again and again, so addresses move needlessly.
+                  while the node has the problem that their message describes. "heraldctl doctor" prints what to do.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -202,7 +202,18 @@ type IPAddressPoolStatus struct {
 	//
 	// +optional
 	IPv6 *AddressCounts `json:"ipv6,omitempty"`
+
+	// usedByHosts lists addresses of the pool that are not assigned, because a host outside the cluster had them first,
+	// at most 100.
+	//
+	// +kubebuilder:validation:MaxItems=100
+	// +listType=atomic
+	// +optional
+	UsedByHosts []string `json:"usedByHosts,omitempty"`
 }
+
+// MaxUsedByHosts is the maximum length of IPAddressPoolStatus.UsedByHosts.
+const MaxUsedByHosts = 100
 
 // AddressCounts counts the addresses of one IP family. total and available are decimal numbers in strings, because the
 // size of an IPv6 prefix exceeds every integer type of JSON and Go.

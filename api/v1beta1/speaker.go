@@ -70,16 +70,7 @@ const ReasonStarting = "Starting"
 type SpeakerStatus struct {
 	// conditions of the speaker. "Ready" reports whether it can announce addresses, and if not, why.
 	// "ServicePathHealthy" reports whether the node's service proxy is healthy. The other conditions are present only
-	// while they are true. "ReversePathFiltered": the node's kernel drops packets of some clients. "PrefixLimitNear":
-	// routers send so many prefixes that their sessions may be closed. "UDPBlocked": a firewall between nodes drops
-	// UDP. "GossipTruncated": the node has too many networks to report all of them to the other speakers. "LinkSilent":
-	// no neighbor answers on some interfaces. "NotSteering": the node serves only what reaches it, although an
-	// advertisement has distribution AllNodes, or because steering has failed on it. "ReturnPathLost": answers follow
-	// the node's routes, because the return path has failed on it. Both have the reasons of status.features.
-	// "ConntrackFull": the node's kernel drops new connections, because its connection tracking table
-	// is full. "NoReturnRoute": the node has no default route, so distant clients of some addresses get no replies.
-	// "EgressPortsFull": pods can soon open no more connections to a destination with the address of their Service.
-	// "DetectionTooFast": running nodes are declared dead again and again, so addresses move needlessly.
+	// while the node has the problem that their message describes. "heraldctl doctor" prints what to do.
 	//
 	// +listType=map
 	// +listMapKey=type

@@ -491,6 +491,15 @@ spec:
                 - outside
                 - total
                 type: object
+              usedByHosts:
+                description: |-
+                  usedByHosts lists addresses of the pool that are not assigned, because a host outside the cluster had them first,
+                  at most 100.
+                items:
+                  type: string
+                maxItems: 100
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         required:
         - spec

@@ -27,16 +27,15 @@ func (a *app) doctor() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			checks := report.Diagnose(s)
+			checks, st := report.Diagnose(s), report.StatusOf(s)
 			err = a.print(checks, func(w io.Writer) {
-				st := report.StatusOf(s)
 				a.verdictOn(w, s, st.Verdict)
 				fmt.Fprintln(w)
 				a.checks(w, s, slices.DeleteFunc(slices.Clone(checks), func(c report.Check) bool {
 					return st.Absent && c.Verdict == report.VerdictUnknown // Herald's state is unknown because it has none
 				}))
 			})
-			return cmp.Or(err, attention(slices.ContainsFunc(checks, report.Check.NeedsAttention)))
+			return cmp.Or(err, attention(st.Verdict.NeedsAttention() || slices.ContainsFunc(checks, report.Check.NeedsAttention)))
 		},
 	})
 }
@@ -50,8 +49,8 @@ func (a *app) everything(ctx context.Context, more ...part) (*report.Snapshot, *
 	}
 	s.Rights = s.RequiredRights()
 	if err := review(ctx, client, s); err != nil {
-		const what = "the rights of Herald's programs"
-		s.Unread = append(s.Unread, report.Unread{What: what, Why: clarify("read "+what, err).Error(), Optional: true})
+		why := clarify("read "+string(report.InputRights), err).Error()
+		s.Unread = append(s.Unread, report.Unread{What: report.InputRights, Why: why, Optional: true})
 	}
 	return s, client, nil
 }

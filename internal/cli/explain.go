@@ -122,9 +122,9 @@ func explainObject(ctx context.Context, a *app, kind, name string) error {
 
 // notExplained returns why an object is not among the names of its kind. If their part of the cluster could not be read, it may exist.
 func notExplained(s *report.Snapshot, kind, name string, names []string) error {
-	parts := []string{configuration.name}
+	parts := []report.Input{configuration.name}
 	if kind == report.KindNode {
-		parts = []string{speakerStates.name, nodes.name}
+		parts = []report.Input{speakerStates.name, nodes.name}
 	}
 	for _, u := range s.Unread {
 		if !u.Optional && slices.Contains(parts, u.What) {

@@ -36,10 +36,10 @@ type follower struct {
 	now func() time.Time
 
 	mu      sync.Mutex
-	base    report.Snapshot     // objects without a watch
-	watched map[string]*watched // by description
-	changed chan struct{}       // closed at the next change
-	current *report.Snapshot    // nil after a change
+	base    report.Snapshot // objects without a watch
+	watched map[report.Input]*watched
+	changed chan struct{}    // closed at the next change
+	current *report.Snapshot // nil after a change
 
 	answered time.Time // when the API server last answered
 	silent   error     // why it has not answered since
@@ -68,7 +68,7 @@ func (a *app) follow(ctx context.Context, w want) (*follower, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &follower{now: a.Now, watched: map[string]*watched{}, changed: make(chan struct{}), answered: a.Now()}
+	f := &follower{now: a.Now, watched: map[report.Input]*watched{}, changed: make(chan struct{}), answered: a.Now()}
 	if err := f.reread(ctx, a, want{}); err != nil { // determines where the configuration is
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func (f *follower) reread(ctx context.Context, a *app, w want) error {
 }
 
 // watch creates an informer for a list, which put writes to a Snapshot.
-func watch[T any, P object[T]](f *follower, what string, source *cache.ListWatch, put func(*report.Snapshot, []T)) {
+func watch[T any, P object[T]](f *follower, what report.Input, source *cache.ListWatch, put func(*report.Snapshot, []T)) {
 	w := &watched{informer: cache.NewSharedIndexInformer(source, P(new(T)), 0, cache.Indexers{})}
 	w.put = func(s *report.Snapshot) {
 		stored := w.informer.GetStore().List()

@@ -64,7 +64,7 @@ var configObjects = []part{
 
 // The parts of a cluster.
 var (
-	configuration = part{"the configuration", func(ctx context.Context, r *reader) error {
+	configuration = part{report.InputConfiguration, func(ctx context.Context, r *reader) error {
 		if r.out.FromConfigMap {
 			return r.documents(ctx)
 		}
@@ -79,7 +79,7 @@ var (
 	}, func(f *follower, c *apiClient) bool {
 		return !slices.ContainsFunc(configObjects, func(p part) bool { return !p.watch(f, c) })
 	}}
-	speakers = listPart("Speakers", herald, "speakers", "", func(s *report.Snapshot, all []v1beta1.Speaker) { s.Speakers = all })
+	speakers = listPart(report.InputSpeakers, herald, "speakers", "", func(s *report.Snapshot, all []v1beta1.Speaker) { s.Speakers = all })
 	// speakerStates are the Speakers, or the speakers' pods if there are none.
 	speakerStates = part{speakers.name, func(ctx context.Context, r *reader) error {
 		if r.out.FromConfigMap {
@@ -87,20 +87,20 @@ var (
 		}
 		return speakers.read(ctx, r)
 	}, speakers.watch}
-	announcementSlices = listPart("AnnouncementSlices", herald, "announcementslices", "", func(s *report.Snapshot, all []v1beta1.AnnouncementSlice) {
+	announcementSlices = listPart(report.InputAnnouncements, herald, "announcementslices", "", func(s *report.Snapshot, all []v1beta1.AnnouncementSlice) {
 		s.AnnouncementSlices = all
 	})
-	services = listPart("Services", core, "services", "spec.type"+ofTypeLoadBalancer, func(s *report.Snapshot, all []corev1.Service) {
+	services = listPart(report.InputServices, core, "services", "spec.type"+ofTypeLoadBalancer, func(s *report.Snapshot, all []corev1.Service) {
 		s.Services = all
 	})
 	// externalIPs are the Services of other types with spec.externalIPs.
 	externalIPs = listPart("Services of other types", core, "services", "spec.type!"+ofTypeLoadBalancer, func(s *report.Snapshot, all []corev1.Service) {
 		s.ExternalIPs = slices.DeleteFunc(all, func(svc corev1.Service) bool { return len(svc.Spec.ExternalIPs) == 0 })
 	})
-	endpointSlices = listPart("EndpointSlices", discovery, "endpointslices", "", func(s *report.Snapshot, all []discoveryv1.EndpointSlice) {
+	endpointSlices = listPart(report.InputEndpointSlices, discovery, "endpointslices", "", func(s *report.Snapshot, all []discoveryv1.EndpointSlice) {
 		s.EndpointSlices = all
 	})
-	nodes      = listPart("Nodes", core, "nodes", "", func(s *report.Snapshot, all []corev1.Node) { s.Nodes = all })
+	nodes      = listPart(report.InputNodes, core, "nodes", "", func(s *report.Snapshot, all []corev1.Node) { s.Nodes = all })
 	namespaces = listPart("Namespaces", core, "namespaces", "", func(s *report.Snapshot, all []corev1.Namespace) { s.Namespaces = all })
 	events     = listPart("Events", eventsAPI, "events", "", func(s *report.Snapshot, all []eventsv1.Event) { s.Events = all })
 
@@ -108,21 +108,21 @@ var (
 		r.out.APIServers, err = r.APIServerAddresses(ctx)
 		return err
 	}}
-	pods = part{name: "Herald's pods", read: func(ctx context.Context, r *reader) error {
+	pods = part{name: report.InputPods, read: func(ctx context.Context, r *reader) error {
 		var l corev1.PodList
 		err := r.Core.Get().Namespace(r.herald).Resource("pods").Param("labelSelector", heraldPods).Do(ctx).Into(&l)
 		r.out.Pods = l.Items
 		return err
 	}}
-	daemonSet = part{name: "the speakers' DaemonSet", read: func(ctx context.Context, r *reader) (err error) {
+	daemonSet = part{name: report.InputDaemonSet, read: func(ctx context.Context, r *reader) (err error) {
 		r.out.DaemonSet, err = readObject[appsv1.DaemonSet](ctx, r.Apps, r.herald, "daemonsets", speakerName)
 		return err
 	}}
-	lease = part{name: "the controllers' Lease", read: func(ctx context.Context, r *reader) (err error) {
+	lease = part{name: report.InputLease, read: func(ctx context.Context, r *reader) (err error) {
 		r.out.Lease, err = readObject[coordinationv1.Lease](ctx, r.Coordination, r.herald, "leases", controllerName)
 		return err
 	}}
-	serverVersion = part{name: "the API server's version", read: func(ctx context.Context, r *reader) error {
+	serverVersion = part{name: report.InputServerVersion, read: func(ctx context.Context, r *reader) error {
 		text, err := r.Core.Get().AbsPath("/version").Do(ctx).Raw()
 		if err != nil {
 			return err
@@ -134,7 +134,7 @@ var (
 		r.out.ServerVersion = v.GitVersion
 		return nil
 	}}
-	workloads = part{name: "workloads of other load balancers", read: func(ctx context.Context, r *reader) error {
+	workloads = part{name: report.InputWorkloads, read: func(ctx context.Context, r *reader) error {
 		add := func(kind string, m metav1.ObjectMeta, p corev1.PodSpec) {
 			w := report.Workload{Kind: kind, Namespace: m.Namespace, Name: m.Name}
 			for _, container := range p.Containers {
@@ -165,7 +165,7 @@ var assignerObjects = map[string][]string{
 }
 
 // assigners reads these objects if the API server serves the group.
-var assigners = part{name: "pools of network plugins", read: func(ctx context.Context, r *reader) error {
+var assigners = part{name: report.InputAssigners, read: func(ctx context.Context, r *reader) error {
 	text, err := r.Core.Get().SetHeader("Accept", runtime.ContentTypeJSON).AbsPath("/apis").Do(ctx).Raw() // the client prefers protobuf
 	if err != nil {
 		return err
@@ -215,7 +215,7 @@ func (r *reader) documents(ctx context.Context) error {
 	if err != nil && !deleted {
 		return err
 	}
-	r.out.Source = fmt.Sprintf("ConfigMap %s/%s", r.herald, r.configMap)
+	r.out.Source, r.out.ConfigMap = fmt.Sprintf("ConfigMap %s/%s", r.herald, r.configMap), r.configMap
 	reported, err := readObject[corev1.ConfigMap](ctx, r.Core, r.herald, "configmaps", r.configMap+"-status")
 	if err != nil {
 		return err

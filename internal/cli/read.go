@@ -26,7 +26,7 @@ import (
 )
 
 type part struct {
-	name string
+	name report.Input
 	read func(ctx context.Context, r *reader) error
 	// watch makes heraldctl ui watch the part, and reports whether that is possible.
 	watch func(f *follower, c *apiClient) bool
@@ -86,7 +86,7 @@ func (a *app) snapshot(ctx context.Context, w want) (*report.Snapshot, *apiClien
 			continue
 		}
 		if i < len(w.needed) {
-			return nil, nil, clarify("read "+all[i].name, err)
+			return nil, nil, clarify("read "+string(all[i].name), err)
 		}
 		r.out.Unread = append(r.out.Unread, unreadPart(all[i].name, err, time.Time{}))
 	}
@@ -103,8 +103,11 @@ func (c *connection) clusterName() string {
 }
 
 // unreadPart describes a part of the cluster that could not be read since some time, which is zero if it was never read.
-func unreadPart(what string, err error, since time.Time) report.Unread {
-	u := report.Unread{What: what, Why: clarify("read "+what, err).Error(), Since: since, NoKind: isUnknownKind(err), Optional: errors.Is(err, errNoReports)}
+func unreadPart(what report.Input, err error, since time.Time) report.Unread {
+	u := report.Unread{
+		What: what, Why: clarify("read "+string(what), err).Error(), Since: since,
+		NoKind: isUnknownKind(err), Optional: errors.Is(err, errNoReports),
+	}
 	var unreachable *url.Error
 	switch {
 	case apierrors.IsForbidden(err):
@@ -131,7 +134,7 @@ func (r *reader) installation(ctx context.Context) error {
 			r.configMap = report.Setting(d.Spec.Template.Spec, "config-map", r.configMap)
 		}
 	case apierrors.IsNotFound(err), apierrors.IsForbidden(err):
-		r.out.Unread = append(r.out.Unread, unreadPart("the controller's Deployment", err, time.Time{}))
+		r.out.Unread = append(r.out.Unread, unreadPart(report.InputDeployment, err, time.Time{}))
 	default:
 		return clarify("read Deployment "+r.herald+"/"+controllerName, err)
 	}
@@ -189,7 +192,7 @@ func listWatch(client rest.Interface, resource, selector string) *cache.ListWatc
 }
 
 // listPart returns the part with all objects of a resource that match a field selector.
-func listPart[T any, P object[T]](name string, client func(*apiClient) rest.Interface, resource, selector string, put func(*report.Snapshot, []T)) part {
+func listPart[T any, P object[T]](name report.Input, client func(*apiClient) rest.Interface, resource, selector string, put func(*report.Snapshot, []T)) part {
 	heralds := func(c *apiClient) bool { return client(c).APIVersion().Group == v1beta1.GroupVersion.Group }
 	return part{
 		name: name,

@@ -30,7 +30,7 @@ error  2 Services  NoAdvertisement: no advertisement selects pool lan
 error  Speaker/node-137  SpeakerUnseen: its node is down
     since 11:29 (31m) -> check whether the node is running, and its network
 error  BGPPeer/core-2  SessionNotEstablished: on 299 nodes: connection refused
-    since 11:50 (10m) -> start BGP on the router, and add the nodes as neighbors
+    since 11:50 (10m) -> check the router, its address, AS number and password
 error  Lease/herald-system/herald-controller  NoLeader: no controller is leading
     since 11:59 (60s) -> kubectl -n herald-system logs deploy/herald-controller
 

@@ -28,7 +28,7 @@ const (
 	reasonNotAccepted        = "NotAccepted"
 )
 
-// statusOf returns the desired status of a configuration object. counts and reserved, the first addresses that others use, are
+// statusOf returns the desired status of a configuration object. counts and reserved, the addresses that others use, are
 // for pools.
 func statusOf(kind string, problems []config.Problem, counts []ipam.Count, reserved []ipam.Reserved) v1beta1.IPAddressPoolStatus {
 	accepted := conditionOf(config.ConditionAccepted, reasonAccepted, "The object is accepted", problems)
@@ -39,8 +39,13 @@ func statusOf(kind string, problems []config.Problem, counts []ipam.Count, reser
 	switch kind {
 	case config.KindIPAddressPool:
 		free := available(accepted.Status, counts)
-		free.Message += spellPrefix(counts) + spellReserved(counts, reserved) + spellOutside(counts)
+		free.Message += spellPrefix(counts) + spellReserved(reserved) + spellOutside(counts)
 		out.Conditions = append(out.Conditions, free)
+		for _, r := range reserved {
+			if r.User == outsideHost && len(out.UsedByHosts) < v1beta1.MaxUsedByHosts {
+				out.UsedByHosts = append(out.UsedByHosts, r.Addr.String())
+			}
+		}
 		for _, n := range counts {
 			if n.Family == corev1.IPv4Protocol {
 				out.IPv4 = addressCounts(n)
@@ -83,19 +88,15 @@ func conditionOf(condition, good, message string, problems []config.Problem) met
 const reservedNamed = 3
 
 // spellReserved returns the text about addresses that a pool does not assign because others use them.
-func spellReserved(counts []ipam.Count, first []ipam.Reserved) string {
-	if len(first) == 0 {
+func spellReserved(all []ipam.Reserved) string {
+	if len(all) == 0 {
 		return ""
 	}
-	more := -len(first)
-	for _, n := range counts {
-		more += n.Reserved
-	}
 	var named []string
-	for _, r := range first {
+	for _, r := range all[:min(len(all), reservedNamed)] {
 		named = append(named, fmt.Sprintf("%v (%s)", r.Addr, r.User))
 	}
-	if more > 0 {
+	if more := len(all) - len(named); more > 0 {
 		named = append(named, fmt.Sprintf("and %d more", more))
 	}
 	return "; not assigned because they are used elsewhere: " + strings.Join(named, ", ")

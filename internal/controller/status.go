@@ -36,7 +36,7 @@ func (c *Controller) review() {
 		counts[n.Pool] = append(counts[n.Pool], n)
 	}
 	c.config.want = make(map[queueKey]v1beta1.IPAddressPoolStatus, len(c.config.objects))
-	reserved, peers := c.state.alloc.Reserved(reservedNamed), c.speakers.peerProblems()
+	reserved, peers := c.state.alloc.Reserved(), c.speakers.peerProblems()
 	for s, o := range c.config.objects {
 		c.config.want[s] = statusOf(o.kind, slices.Concat(c.config.problems[s], peers[s]), counts[o.GetName()], reserved[o.GetName()])
 	}

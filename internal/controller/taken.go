@@ -16,8 +16,8 @@ import (
 // addresses, and the next one would be no better.
 const maxReplaced = 3
 
-// OutsideHost is who uses an address that was replaced. The condition Available of its pool names it, and heraldctl status reports it.
-const OutsideHost = "a host outside the cluster"
+// outsideHost is who uses an address that was replaced.
+const outsideHost = "a host outside the cluster"
 
 // freshAddress is an address that Herald has chosen for a Service, and its first owner.
 type freshAddress struct {
@@ -54,7 +54,7 @@ func (b *state) replaceTaken(e *serviceState, all []reports.Announcement) bool {
 		}
 		e.replaced++
 		before := e.leases
-		b.setUser(ipam.User{ID: "host/" + a.Address, Name: OutsideHost, OnRequest: true}, []string{a.Address})
+		b.setUser(ipam.User{ID: "host/" + a.Address, Name: outsideHost, OnRequest: true}, []string{a.Address})
 		b.alloc.ReleaseAddress(e.key, addr)
 		if b.allocate(e); len(e.leases) < len(before) { // there is no other one
 			b.keepAddresses(e)

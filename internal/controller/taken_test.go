@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"math/big"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
@@ -36,12 +40,24 @@ func TestServiceGetsAnotherAddressWhenAHostHadItsFirstOne(t *testing.T) {
 	w.hasEvent("shop", corev1.EventTypeWarning, eventAddressConflict, "192.0.2.1 is used by a host outside the cluster")
 	w.service("next")
 	w.shows("next", "False:PoolExhausted") // it does not get that address either
-	named := func() bool {
-		return slices.ContainsFunc(w.poolConditions("lan")(), func(c metav1.Condition) bool { return strings.Contains(c.Message, "192.0.2.1 ("+OutsideHost+")") })
-	}
+	named := func() bool { return slices.Equal(w.Pool("lan").Status.UsedByHosts, []string{"192.0.2.1"}) }
 	kubetest.Eventually(t, "the pool names the host, which heraldctl status reports", named)
 	w.EditPool("lan", func(p *v1beta1.IPAddressPool) { p.Spec.Exclude = []string{"192.0.2.1"} }) // as heraldctl status says
 	kubetest.Eventually(t, "the pool no longer names it", func() bool { return !named() })
+}
+
+func TestPoolListsHostsThatItsConditionHasNoRoomFor(t *testing.T) {
+	var reserved []ipam.Reserved
+	for i, user := range []string{"Node n1", "Node n2", "Node n3", outsideHost} {
+		reserved = append(reserved, ipam.Reserved{Addr: netip.AddrFrom4([4]byte{192, 0, 2, byte(11 + i)}), User: user})
+	}
+	status := statusOf(config.KindIPAddressPool, nil, []ipam.Count{{Total: big.NewInt(20), Available: big.NewInt(16)}}, reserved)
+	if message := status.Conditions[1].Message; !strings.HasSuffix(message, "(Node n3), and 1 more") {
+		t.Errorf("the condition says %q", message)
+	}
+	if !slices.Equal(status.UsedByHosts, []string{"192.0.2.14"}) {
+		t.Errorf("usedByHosts is %v", status.UsedByHosts)
+	}
 }
 
 func TestAddressOfAnotherHostStaysIfItIsKnownOrRequested(t *testing.T) {

@@ -262,7 +262,7 @@ func do(tb testing.TB, a *Allocator, command string) string {
 		return strings.Join(out, " ")
 	case "reserved":
 		var out []string
-		for _, r := range a.Reserved(3)[rest] {
+		for _, r := range a.Reserved()[rest] {
 			out = append(out, fmt.Sprintf("%v %s", r.Addr, r.User))
 		}
 		return strings.Join(out, "; ")

@@ -127,18 +127,16 @@ type Reserved struct {
 	User string
 }
 
-// Reserved returns for each pool the addresses that it does not assign because others use them: the lowest ones, but no more than
-// most.
-func (a *Allocator) Reserved(most int) map[string][]Reserved {
+// Reserved returns for each pool the addresses that it does not assign because others use them, in ascending order.
+func (a *Allocator) Reserved() map[string][]Reserved {
 	out := map[string][]Reserved{}
 	for addr, all := range a.users.of {
 		if p := a.pools.of(addr); p != nil && a.allocations[addr] == nil {
 			out[p.Name] = append(out[p.Name], Reserved{addr, all[0].Name})
 		}
 	}
-	for name, all := range out {
+	for _, all := range out {
 		slices.SortFunc(all, func(x, y Reserved) int { return x.Addr.Compare(y.Addr) })
-		out[name] = all[:min(len(all), most)]
 	}
 	return out
 }

@@ -31,6 +31,9 @@ func StatusPatch(obj metav1.Object, have, want v1beta1.IPAddressPoolStatus, now 
 	if !equality.Semantic.DeepEqual(have.IPv6, want.IPv6) {
 		status["ipv6"] = want.IPv6
 	}
+	if !slices.Equal(have.UsedByHosts, want.UsedByHosts) {
+		status["usedByHosts"] = want.UsedByHosts
+	}
 	if len(status) == 0 {
 		return nil, nil
 	}

@@ -13,6 +13,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/problem"
 )
 
 // BGP is the driver that announces routes; *bgp.Speaker is one.
@@ -22,13 +23,6 @@ type BGP interface {
 	Changed() <-chan struct{}
 	Leave(ctx context.Context, d bgp.Departure, drainDelay time.Duration)
 }
-
-// The reasons why a peer of this node is suspended, in addition to those of package config.
-const (
-	reasonSecretNotFound = "SecretNotFound"
-	reasonSecretInvalid  = "SecretInvalid"
-	reasonBGPOff         = "BGPOff"
-)
 
 // bgpPart announces routes to this node's BGP peers. It does not need the ring, because every node announces for itself.
 type bgpPart struct {
@@ -120,7 +114,7 @@ func (b *bgpPart) updatePeers() {
 	}
 	for _, p := range chosen {
 		if b.off {
-			b.suspend(suspended, p.Name, reasonBGPOff, "BGP is disabled: the speaker of this node runs with --bgp=false")
+			b.suspend(suspended, p.Name, problem.ReasonBGPOff, "BGP is disabled: the speaker of this node runs with --bgp=false")
 			continue
 		}
 		peer := bgp.Peer{BGPPeer: p}
@@ -158,11 +152,11 @@ func (b *bgpPart) password(secret string) (password, reason, why string) {
 	password, found := b.passwords[secret]
 	switch {
 	case b.passwords == nil:
-		return "", reasonSecretNotFound, "the Secrets of Herald's namespace have not been read: check that the speaker is allowed to list and watch them"
+		return "", problem.ReasonSecretNotFound, "the Secrets of Herald's namespace have not been read: check that the speaker is allowed to list and watch them"
 	case !found:
-		return "", reasonSecretNotFound, "Secret " + secret + " not found in Herald's namespace: create it"
+		return "", problem.ReasonSecretNotFound, "Secret " + secret + " not found in Herald's namespace: create it"
 	case password == "" || len(password) > bgp.MaxPassword:
-		return "", reasonSecretInvalid, "Secret " + secret + " must hold 1 to 80 bytes as " + passwordKey
+		return "", problem.ReasonSecretInvalid, "Secret " + secret + " must hold 1 to 80 bytes as " + passwordKey
 	}
 	return password, "", ""
 }

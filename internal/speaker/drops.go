@@ -14,8 +14,11 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/kube"
+	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/layer2"
+	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/problem"
 )
 
 const (
@@ -27,6 +30,33 @@ const (
 	// emptyingTime is how long a node gets no new connections after its table was full. They would fill it again at once.
 	emptyingTime = 30 * time.Second
 )
+
+// kernelFacts are what the node's kernel does with packets of clients.
+type kernelFacts struct {
+	checked  time.Time              // when updateDrops last ran
+	kernel   []layer2.KernelAddress // addresses of Services for which the kernel answers by itself
+	filtered []layer2.Filtered      // interfaces on which the kernel drops packets of clients
+	full     int                    // the size of the kernel's connection tracking table if it is full, else 0
+	wasFull  time.Time              // when it was last found full
+	v4, v6   routing
+	ways     []string // the interfaces by which requests come or answers leave, if they follow the routes
+
+	tableFull func() (limit int, full bool)
+	uplinks   func(v4 bool) []string // see netmon.Uplinks
+}
+
+func newKernelFacts() kernelFacts {
+	return kernelFacts{tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks}
+}
+
+// kernelProblems returns which packets the kernel drops.
+func (r *reportPart) kernelProblems() []problem.Report {
+	return []problem.Report{
+		problem.ReversePathFiltered.Report(filteredPackets(r.filtered)),
+		problem.ConntrackFull.Report(fullTable(r.full)),
+		problem.NoReturnRoute.Report(missingRoutes(r.loop.node, r.v4, r.v6)),
+	}
+}
 
 func (r *reportPart) dropsInterval() time.Duration {
 	if r.loop.steering.status().Steers() && len(r.loop.state.Holders) > 0 {

@@ -9,6 +9,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/planner/serving"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -61,6 +62,16 @@ func featureOf(works bool, fault steering.Fault) v1beta1.Feature {
 		f.State = v1beta1.FeatureOff
 	}
 	return f
+}
+
+// problems returns what is wrong with the container's work.
+func (s *steeringPart) problems() []problem.Report {
+	notSteering, noReturnPath := s.notSteering(), s.returnPathLost()
+	return []problem.Report{
+		problem.NotSteering.Because(notSteering.Reason).Report(notSteering.Message),
+		problem.ReturnPathLost.Because(noReturnPath.Reason).Report(noReturnPath.Message),
+		problem.EgressPortsFull.Report(s.egressFault()),
+	}
 }
 
 // notSteering returns the reason and the message of the condition NotSteering. A node that cannot steer at all works as it does

@@ -11,9 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/kubeproxy"
-	"heraldlb.io/herald/internal/layer2"
-	"heraldlb.io/herald/internal/netmon"
 )
 
 // Reporter writes this speaker's status to the API; *kube.Reporter is one.
@@ -33,21 +30,13 @@ type reportPart struct {
 	unannounced map[netip.Addr]struct{}
 
 	others
-	kernel    []layer2.KernelAddress // addresses of Services for which the kernel answers by itself
-	filtered  []layer2.Filtered      // interfaces on which the kernel drops packets of clients
-	full      int                    // the size of the kernel's connection tracking table if it is full, else 0
-	wasFull   time.Time              // when it was last found full
-	checked   time.Time              // when filtered and full were last updated
-	tableFull func() (limit int, full bool)
-	uplinks   func(v4 bool) []string // see netmon.Uplinks
-	v4, v6    routing
-	ways      []string // the interfaces by which requests come or answers leave, if they follow the routes
+	kernelFacts
 }
 
 func newReport(l *Loop, answers func(time.Duration, ...netip.AddrPort) bool) *reportPart {
 	return &reportPart{loop: l, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{},
-		tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks,
-		others: others{probes: nodeProbes{answers: answers, changed: make(chan struct{}, 1), nodes: map[string]*nodeProbe{}}}}
+		kernelFacts: newKernelFacts(),
+		others:      others{probes: nodeProbes{answers: answers, changed: make(chan struct{}, 1), nodes: map[string]*nodeProbe{}}}}
 }
 
 // ReportTo makes the loop report its status and announcements. It must be called before Run.

@@ -14,25 +14,16 @@ import (
 	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kubeproxy"
+	"heraldlb.io/herald/internal/problem"
 )
 
-// The reasons of a Speaker's conditions.
+// The reasons of a Speaker's conditions Ready and ServicePathHealthy.
 const (
 	reasonAnnounces  = "Announces"
 	reasonObserves   = "Observes"
 	reasonNotReady   = "NotReady"
 	reasonHealthy    = "Healthy"
-	reasonUnhealthy  = "Unhealthy"
 	reasonUnmeasured = "NotMeasured"
-	reasonStrict     = "StrictReversePathFilter"
-	reasonCrowded    = "ManyPrefixesReceived"
-	reasonTooLarge   = "TooMuchToTell"
-	reasonFirewall   = "OnlyTCPWorks"
-	reasonAlarms     = "RunningNodesDeclaredDead"
-	reasonSilent     = "NoNeighborAnswers"
-	reasonNoRoute    = "NoDefaultRoute"
-	reasonNoRoom     = "TooManyConnections"
-	reasonNoPorts    = "TooManyConnectionsToOneServer"
 )
 
 // The maximum lengths of lists in a status.
@@ -84,11 +75,10 @@ func (r *reportPart) status() v1beta1.SpeakerStatus {
 	return s
 }
 
-// conditions returns Ready, ServicePathHealthy, and one condition for each fault that this speaker knows of.
+// conditions returns Ready, ServicePathHealthy, and one condition for each problem that this speaker knows of.
 func (r *reportPart) conditions() []metav1.Condition {
 	l := r.loop
 	out := []metav1.Condition{readyCondition(l.Ready(), l.layer2.driver.Ready(), l.observes)}
-	truncated := ""
 	if member, ok := l.state.Members[l.node]; ok {
 		health := l.diagnosis.servicePath()
 		if member.Health.ServicePathDown && l.unproven.IsZero() { // perhaps for another reason, such as missing rules
@@ -100,29 +90,29 @@ func (r *reportPart) conditions() []metav1.Condition {
 			path.Message = "The node has just started: it announces only what no other node can, until another node has reached a Service through it"
 		}
 		out = append(out, path)
-		if l.started {
-			truncated = truncatedHealth(l.links, l.health.Held, member.Health)
-		}
 	}
-	notSteering, noReturnPath := l.steering.notSteering(), l.steering.returnPathLost()
-	for _, fault := range []struct{ condition, reason, message string }{
-		{v1beta1.SpeakerGossipTruncated, reasonTooLarge, truncated},
-		{v1beta1.SpeakerUDPBlocked, reasonFirewall, blockedUDP(l.node, l.gossip.Port(), l.ring.UDPBlocked())},
-		{v1beta1.SpeakerDetectionTooFast, reasonAlarms, falselyLost(l.ring.FalselyLost())},
-		{v1beta1.SpeakerLinkSilent, reasonSilent, silentLinks(l.links.interfaces)},
-		{v1beta1.SpeakerReversePathFiltered, reasonStrict, filteredPackets(r.filtered)},
-		{v1beta1.SpeakerConntrackFull, reasonNoRoom, fullTable(r.full)},
-		{v1beta1.SpeakerNoReturnRoute, reasonNoRoute, missingRoutes(l.node, r.v4, r.v6)},
-		{v1beta1.SpeakerPrefixLimitNear, reasonCrowded, crowdedSessions(l.bgp.established())},
-		{v1beta1.SpeakerNotSteering, notSteering.Reason, notSteering.Message},
-		{v1beta1.SpeakerReturnPathLost, noReturnPath.Reason, noReturnPath.Message},
-		{v1beta1.SpeakerEgressPortsFull, reasonNoPorts, l.steering.egressFault()},
-	} {
-		if fault.message != "" {
-			out = append(out, metav1.Condition{Type: fault.condition, Status: metav1.ConditionTrue, Reason: fault.reason, Message: cut(fault.message)})
+	for _, report := range slices.Concat(r.neighborProblems(), r.kernelProblems(), l.steering.problems()) {
+		if report.Message != "" {
+			report.Message = cut(report.Message)
+			out = append(out, report.Condition())
 		}
 	}
 	return out
+}
+
+// neighborProblems returns what is wrong between this node and other nodes or routers.
+func (r *reportPart) neighborProblems() []problem.Report {
+	l, truncated := r.loop, ""
+	if member, ok := l.state.Members[l.node]; ok && l.started {
+		truncated = truncatedHealth(l.links, l.health.Held, member.Health)
+	}
+	return []problem.Report{
+		problem.GossipTruncated.Report(truncated),
+		problem.UDPBlocked.Report(blockedUDP(l.node, l.gossip.Port(), l.ring.UDPBlocked())),
+		problem.DetectionTooFast.Report(falselyLost(l.ring.FalselyLost())),
+		problem.LinkSilent.Report(silentLinks(l.links.interfaces)),
+		problem.PrefixLimitNear.Report(crowdedSessions(l.bgp.established())),
+	}
 }
 
 // readyCondition returns whether the speaker takes part and can use the node's interfaces.
@@ -147,7 +137,8 @@ func pathCondition(health kubeproxy.Health) metav1.Condition {
 	case kubeproxy.Healthy:
 		c.Status, c.Reason, c.Message = metav1.ConditionTrue, reasonHealthy, "The node's service proxy is healthy"
 	case kubeproxy.Unhealthy:
-		c.Status, c.Reason, c.Message = metav1.ConditionFalse, reasonUnhealthy, "The node's service proxy is not healthy: check kube-proxy on this node"
+		c.Status, c.Reason = metav1.ConditionFalse, problem.ServicePathDown.Reason
+		c.Message = "The node's service proxy is not healthy: check kube-proxy on this node"
 	case kubeproxy.Silent:
 		c.Reason, c.Message = v1beta1.ReasonNoAnswer, "The node's service proxy does not answer health checks, so new Services may not work here: check kube-proxy on this node"
 	default:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -108,7 +109,7 @@ func TestServicesWithTheSameProblemHaveOneCause(t *testing.T) {
 	}
 	want := []string{
 		"error IPAddressPool/lan All 4 IPv4 addresses are in use [since 10:00 (120m): affects default/web0, default/web1, default/web2 and 2 more -> add addresses to spec.addresses, or create another pool]",
-		"error Service/default/alone no pool gone [since 11:00 (60m) -> heraldctl explain service default/alone]",
+		"error Service/default/alone no pool gone [since 11:00 (60m) -> create the pool, or request another one with the annotation heraldlb.io/address-pool]",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -121,18 +122,20 @@ func tried(result v1beta1.AttemptResult) v1beta1.AnnouncementSlice {
 		{Namespace: "default", Name: "web", Address: "192.0.2.1", Port: 80, Result: result, Since: metav1.NewMicroTime(now.Add(-30 * time.Minute))}}}
 }
 
-func TestVerdict(t *testing.T) {
-	reachable := func() *Snapshot {
-		s := deadNode()
-		s.Speakers, s.Nodes = s.Speakers[:1], s.Nodes[:1]
-		s.Speakers[0].Status.Gossip, s.Speakers[0].Status.Unreachable = v1beta1.GossipStatus{}, nil
-		s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice("n1", "0s 192.0.2.1 Owner L2"), tried(v1beta1.ResultReached)}
-		s.Speakers = append(s.Speakers, speaker("n9"))
-		for _, name := range []string{"n2", "n9"} {
-			s.Nodes = append(s.Nodes, corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
-		}
-		return s
+// reached returns a cluster in which n1 announces the Service default/web, and n9 reaches it.
+func reached() *Snapshot {
+	s := deadNode()
+	s.Speakers, s.Nodes = s.Speakers[:1], s.Nodes[:1]
+	s.Speakers[0].Status.Gossip, s.Speakers[0].Status.Unreachable = v1beta1.GossipStatus{}, nil
+	s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice("n1", "0s 192.0.2.1 Owner L2"), tried(v1beta1.ResultReached)}
+	s.Speakers = append(s.Speakers, speaker("n9"))
+	for _, name := range []string{"n2", "n9"} {
+		s.Nodes = append(s.Nodes, corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
 	}
+	return s
+}
+
+func TestVerdict(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		s    func(*Snapshot)
@@ -160,14 +163,18 @@ func TestVerdict(t *testing.T) {
 		{"another host uses an address", func(s *Snapshot) {
 			s.Speakers[0].Status.Conflicts = []v1beta1.AddressConflict{{Address: "192.0.2.1"}}
 		}, "1 of 1 Service is reachable only in part", Warn},
-		{"the Nodes could not be read", func(s *Snapshot) { s.Unread = []Unread{{What: "Nodes"}} }, "The only Service is reachable, as far as is known", Warn},
-		{"the announcements could not be read", func(s *Snapshot) { s.AnnouncementSlices, s.Unread = nil, []Unread{{What: "AnnouncementSlices"}} },
+		{"pods do not call out with the address", func(s *Snapshot) {
+			egress := metav1.Condition{Type: service.ConditionEgress, Status: metav1.ConditionFalse, Reason: service.ReasonEgressIncomplete}
+			s.Services[0].Status.Conditions = append(s.Services[0].Status.Conditions, egress)
+		}, "The only Service is reachable", Good},
+		{"the Nodes could not be read", func(s *Snapshot) { s.Unread = []Unread{{What: InputNodes}} }, "The only Service is reachable, as far as is known", Warn},
+		{"the announcements could not be read", func(s *Snapshot) { s.AnnouncementSlices, s.Unread = nil, []Unread{{What: InputAnnouncements}} },
 			"It is not known whether 1 Service can be reached", Warn},
 		{"nothing could be read", func(s *Snapshot) {
 			s.Unread = []Unread{{What: Everything, Cause: "authentication failed", Since: now.Add(-time.Hour)}}
 		}, "Authentication failed, since 11:00 (60m)", Bad},
 	} {
-		s := reachable()
+		s := reached()
 		c.s(s)
 		st := StatusOf(s)
 		if got := st.Verdict.Says(now); got != c.want || st.Verdict.Tone != c.tone {
@@ -181,8 +188,35 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+func TestAddressThatDoesNotAnswerCountsAsAnnounced(t *testing.T) {
+	s := reached()
+	s.AnnouncementSlices[1] = tried(v1beta1.ResultNoAnswer)
+	st := StatusOf(s)
+	if want := (Services{Total: 1, Addressed: 1, Announced: 1, Unreachable: 1}); st.Services != want {
+		t.Errorf("got %+v, want %+v", st.Services, want)
+	}
+	// A NetworkPolicy that admits only clients looks the same.
+	for _, remedy := range []string{st.Causes[0].Remedy, fmt.Sprint(Explain(s, &s.Services[0]).Advice)} {
+		if !strings.Contains(remedy, "NetworkPolicy") || !strings.Contains(remedy, service.AnnotationTry) {
+			t.Errorf("the remedy is %q", remedy)
+		}
+	}
+}
+
+func TestCauseOnSeveralNodesCountsServicesAndNotNodes(t *testing.T) {
+	s := reached()
+	s.AnnouncementSlices[1] = tried(v1beta1.ResultNoAnswer)
+	for i := range s.Speakers {
+		down := metav1.Condition{Type: v1beta1.SpeakerServicePathHealthy, Status: metav1.ConditionFalse}
+		meta.SetStatusCondition(&s.Speakers[i].Status.Conditions, down)
+	}
+	if c := StatusOf(s).Causes[0]; c.Object != "2 Speakers" || c.names() != "affects default/web" {
+		t.Errorf("%s: %s", c.Object, c.names())
+	}
+}
+
 func TestPartsThatAreUnreadForTheSameReasonAreReportedOnce(t *testing.T) {
-	got := Together([]Unread{{What: "Nodes", Cause: "denied", Why: "first"}, {What: "Events"}, {What: "Services", Cause: "denied"}, {What: "Speakers", NoKind: true}})
+	got := Together([]Unread{{What: InputNodes, Cause: "denied", Why: "first"}, {What: "Events"}, {What: InputServices, Cause: "denied"}, {What: InputSpeakers, NoKind: true}})
 	if len(got) != 2 || got[0].What != "Nodes and Services" || got[0].Why != "first" || got[1].What != "Events" {
 		t.Errorf("%+v", got)
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -63,7 +64,7 @@ func TestDoctorAndStatusFindProblems(t *testing.T) {
 		wrong         func(s *Snapshot)
 	}{
 		{"Kubernetes is new enough", "UnsupportedKubernetes", func(s *Snapshot) { s.ServerVersion = "v1.31.9" }},
-		{"CustomResourceDefinitions are installed", "NotInstalled", func(s *Snapshot) { s.Unread = []Unread{{What: "Speakers", NoKind: true}} }},
+		{"CustomResourceDefinitions are installed", "NotInstalled", func(s *Snapshot) { s.Unread = []Unread{{What: InputSpeakers, NoKind: true}} }},
 		{"Herald has the permissions that it needs", "NotAllowed", func(s *Snapshot) {
 			s.Rights = []Right{{Account: "herald-speaker", Verb: "list", Resource: "services", Reviewed: true}}
 		}},
@@ -118,7 +119,7 @@ func TestDoctorAndStatusFindProblems(t *testing.T) {
 			s.Resources.Pools = []*v1beta1.IPAddressPool{{ObjectMeta: metav1.ObjectMeta{Name: "lan"}, Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"nonsense"}}}}
 		}},
 		{"the configuration is accepted", "InvalidDocument", func(s *Snapshot) {
-			s.FromConfigMap, s.Source = true, "ConfigMap herald-system/herald-config"
+			s.FromConfigMap, s.ConfigMap = true, "herald-config"
 			s.Documents = []metav1.Condition{{Type: "Accepted", Status: metav1.ConditionFalse, Reason: "InvalidDocument", Message: "line 3"}}
 		}},
 		{"pods use the addresses of Services as configured", "SomePodsDoNot", func(s *Snapshot) {
@@ -127,6 +128,20 @@ func TestDoctorAndStatusFindProblems(t *testing.T) {
 			s.Services = []corev1.Service{svc}
 		}},
 		{"pods use the addresses of Services as configured", "EgressPortsFull", func(s *Snapshot) { set(s, 1, v1beta1.SpeakerEgressPortsFull, metav1.ConditionTrue) }},
+		{"Herald does not only observe", "Observing", func(s *Snapshot) { s.Speakers[0].Status.Observing = true }},
+		{"BGP sessions are established", "SessionNotEstablished", func(s *Snapshot) {
+			s.Speakers[0].Status.Sessions = []v1beta1.BGPSession{{Peer: "tor", State: "Idle"}}
+		}},
+		{"pools have addresses for new Services", "AddressUsed", func(s *Snapshot) {
+			s.Resources.Pools = []*v1beta1.IPAddressPool{poolOf("lan", "192.0.2.0/28")}
+			s.Resources.Pools[0].Status.UsedByHosts = []string{"192.0.2.14"}
+		}},
+		{"Services have the addresses that they request", "NotConsidered", func(s *Snapshot) {
+			s.Services = []corev1.Service{loadBalancer("web")}
+		}},
+		{"addresses are announced, and other nodes reach them", "NotAnnounced", func(s *Snapshot) {
+			s.Services = deadNode().Services
+		}},
 	}
 	s := healthy()
 	found := map[string]bool{}
@@ -168,6 +183,44 @@ func TestDoctorAndStatusFindProblems(t *testing.T) {
 	}
 }
 
+func TestDoctorHasAFailedCheckIfAServiceIsUnreachable(t *testing.T) {
+	s := routed("Idle", "Idle")
+	if st := StatusOf(s); st.Services.Unreachable != 1 || !st.Verdict.NeedsAttention() {
+		t.Fatalf("the verdict is %q", st.Verdict.Text)
+	}
+	if !slices.ContainsFunc(Diagnose(s), func(c Check) bool { return c.Verdict == VerdictFailed && c.NeedsAttention() }) {
+		t.Error("no check of doctor fails")
+	}
+}
+
+// A problem that a node measures needs no code in this package.
+func TestEachProblemOfANodeIsShownWithItsRemedy(t *testing.T) {
+	for _, p := range problem.All() {
+		if p.Condition != (problem.Condition{Kind: problem.KindSpeaker, Type: p.ID}) {
+			continue
+		}
+		s := reached()
+		s.Speakers[0].Status.Conditions = append(s.Speakers[0].Status.Conditions, p.Report("a message").Condition())
+		shown := func(f Finding) bool { return f.Reason == p.ID && f.Object == "Speaker/n1" && f.Remedy == p.Remedy }
+		checks, st := Diagnose(s), StatusOf(s)
+		c := checks[slices.IndexFunc(checks, func(c Check) bool { return c.ID == p.Check.ID })]
+		isNote := p.Severity == problem.Note
+		if !slices.ContainsFunc(c.Findings, shown) || c.NeedsAttention() == isNote {
+			t.Errorf("%s: doctor has %+v", p.ID, c)
+		}
+		if slices.ContainsFunc(st.Findings, shown) == isNote {
+			t.Errorf("%s: status has %+v", p.ID, st.Findings)
+		}
+		affects := p.Affects == problem.Announced
+		if st.Verdict.NeedsAttention() != (affects && p.Severity == problem.Error) {
+			t.Errorf("%s: the verdict is %q", p.ID, st.Verdict.Text)
+		}
+		if e := Explain(s, &s.Services[0]); strings.Contains(fmt.Sprint(e), p.Remedy) != affects {
+			t.Errorf("%s: explain has %+v", p.ID, e)
+		}
+	}
+}
+
 func TestDoctorReportsUnmeasuredHealthAsUnknown(t *testing.T) {
 	for _, c := range []struct {
 		name, check, want string
@@ -175,6 +228,10 @@ func TestDoctorReportsUnmeasuredHealthAsUnknown(t *testing.T) {
 	}{
 		{"a service proxy without a health check", "ServicePath", "no health check of a service proxy answers on node n2", func(s *Snapshot) {
 			s.Speakers[1].Status.Conditions = []metav1.Condition{{Type: v1beta1.SpeakerReady, Status: metav1.ConditionTrue}, {Type: v1beta1.SpeakerServicePathHealthy, Status: metav1.ConditionUnknown}}
+		}},
+		{"a Service that no node has tried", "Reachability", "no node has tried to connect to all addresses of 1 Service", func(s *Snapshot) {
+			s.Services = deadNode().Services
+			s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice("n1", "0s 192.0.2.1 Owner L2")}
 		}},
 		{"no speakers", "StrictARP", "there are no speakers that could report it", func(s *Snapshot) { s.Speakers, s.Nodes = nil, nil }},
 	} {
@@ -212,6 +269,11 @@ func TestChecksKeepTheirNames(t *testing.T) {
 		{"EligibleNodes", "at least one node may announce"},
 		{"Configuration", "the configuration is accepted"},
 		{"Egress", "pods use the addresses of Services as configured"},
+		{"Active", "Herald does not only observe"},
+		{"Sessions", "BGP sessions are established"},
+		{"Pools", "pools have addresses for new Services"},
+		{"Requests", "Services have the addresses that they request"},
+		{"Reachability", "addresses are announced, and other nodes reach them"},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("checks are %v, want %v", got, want)

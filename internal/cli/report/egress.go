@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -34,9 +35,8 @@ func egressProblems(s *Snapshot, _ *Status) (out []Finding) {
 	for i := range s.Services {
 		svc := &s.Services[i]
 		if c := service.EgressCondition(svc); c != nil && c.Status != metav1.ConditionTrue {
-			f := warning("Service/"+svc.Namespace+"/"+svc.Name, c.Reason, c.Message, "see docs/egress.md").since(c.LastTransitionTime.Time)
-			f.service = svc.Namespace + "/" + svc.Name
-			out = append(out, f)
+			f := found(problem.EgressUnused.Of(c.Reason), serviceObject(svc), c.Message)
+			out = append(out, f.since(c.LastTransitionTime.Time))
 		}
 	}
 	return out
@@ -64,5 +64,5 @@ func (e *explainer) egress() {
 	if step.Verdict != VerdictOK {
 		step.Text = "some pods do not use the Service's addresses for connections out of the cluster"
 	}
-	e.step(step, "see docs/egress.md")
+	e.step(step, problem.EgressUnused.Of(service.ReasonEgressIncomplete).Remedy)
 }

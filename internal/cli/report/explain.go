@@ -11,8 +11,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/controller"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -50,6 +52,7 @@ type explainer struct {
 	key       types.NamespacedName
 	config    *config.Config
 	announced []Announcement // of this Service
+	speakers  []Speaker
 	out       Explanation
 }
 
@@ -59,8 +62,10 @@ func Explain(s *Snapshot, svc *corev1.Service) Explanation {
 	e.config, _ = config.New(s.Resources)
 	e.out = Explanation{Service: e.key.String(), Verdict: VerdictOK, Advice: []string{}}
 	e.announced = Announcements(s, Filter{Service: e.key.String()})
+	e.speakers = Speakers(s)
 	if service.AdmitsNobody(svc) {
-		e.fail("Request", "its loadBalancerSourceRanges admit no client on a network: "+list(svc.Spec.LoadBalancerSourceRanges), "correct spec.loadBalancerSourceRanges")
+		p := problem.Unreached.Of(service.ReasonNoClients)
+		e.fail("Request", p.Meaning+": "+list(svc.Spec.LoadBalancerSourceRanges), e.remedy(p))
 	}
 	if e.class() && e.request() {
 		if held := service.HeldBy(svc); e.address(held) {
@@ -74,33 +79,42 @@ func Explain(s *Snapshot, svc *corev1.Service) Explanation {
 }
 
 // step adds a step. The advice is for all verdicts except VerdictOK.
-func (e *explainer) step(s Step, advice string) {
+func (e *explainer) step(s Step, advice ...string) {
 	e.out.Steps = append(e.out.Steps, s)
 	if s.Verdict == VerdictOK {
 		return
 	}
-	if e.out.Verdict == VerdictOK || e.out.Verdict == VerdictUnknown || s.Verdict == VerdictFailed {
-		e.out.Verdict = s.Verdict
-	}
-	if advice != "" && !slices.Contains(e.out.Advice, advice) {
-		e.out.Advice = append(e.out.Advice, advice)
+	e.out.Verdict = worse(e.out.Verdict, s.Verdict)
+	for _, one := range advice {
+		if one != "" && !slices.Contains(e.out.Advice, one) {
+			e.out.Advice = append(e.out.Advice, one)
+		}
 	}
 }
 
+// worse returns the worse of two verdicts.
+func worse(x, y string) string {
+	order := []string{VerdictOK, VerdictUnknown, VerdictWarning, VerdictFailed}
+	return order[max(slices.Index(order, x), slices.Index(order, y))]
+}
+
+// remedy returns what to do if the Service has a problem.
+func (e *explainer) remedy(p problem.Problem) string { return remedyFor(p, serviceObject(e.svc)) }
+
 // skip reports whether an input of a step could not be read, and adds the step with VerdictUnknown.
-func (e *explainer) skip(s Step, parts ...string) bool {
+func (e *explainer) skip(s Step, parts ...Input) bool {
 	why := e.unknown(parts)
 	if why == "" {
 		return false
 	}
 	s.Verdict, s.Text = VerdictUnknown, why
-	e.step(s, "")
+	e.step(s)
 	return true
 }
 
 // ok adds a step without problems, and returns true.
 func (e *explainer) ok(title, text string) bool {
-	e.step(Step{Title: title, Verdict: VerdictOK, Text: text}, "")
+	e.step(Step{Title: title, Verdict: VerdictOK, Text: text})
 	return true
 }
 
@@ -165,13 +179,13 @@ func (e *explainer) address(held []service.Held) bool {
 	allocated := service.Condition(e.svc)
 	switch {
 	case e.Observes() && len(held) > 0:
-		e.step(Step{Title: "Address", Verdict: VerdictWarning, Text: observingControllers + ", and the Service keeps those that it has"}, activate)
+		text := observingControllers + ", and the Service keeps those that it has"
+		e.step(Step{Title: "Address", Verdict: VerdictWarning, Text: text}, e.remedy(problem.Observing))
 		return true
 	case e.Observes():
-		return e.fail("Address", observingControllers, activate)
+		return e.fail("Address", observingControllers, e.remedy(problem.Observing))
 	case allocated == nil:
-		return e.fail("Address", "no controller has processed the Service yet", "check that a controller is ready (heraldctl status) and has its permissions (heraldctl doctor), "+
-			"and whether the API server refuses its writes (heraldctl events --for service/"+e.key.String()+")")
+		return e.fail("Address", problem.NotConsidered.Meaning, e.remedy(problem.NotConsidered))
 	case allocated.Status == metav1.ConditionTrue:
 		e.ok("Address", allocated.Message)
 		return len(held) > 0
@@ -185,13 +199,13 @@ func (e *explainer) address(held []service.Held) bool {
 		}
 		step.Evidence = append(step.Evidence, line)
 	}
-	e.step(step, remedies[allocated.Reason])
+	e.step(step, e.remedy(problem.Unassigned.Of(allocated.Reason)))
 	return len(held) > 0
 }
 
 // endpoints checks the endpoints of the Service, and whether only their nodes can announce it.
 func (e *explainer) endpoints() {
-	if e.skip(Step{Title: "Endpoints"}, "EndpointSlices") {
+	if e.skip(Step{Title: "Endpoints"}, InputEndpointSlices) {
 		return
 	}
 	found, ready, total, nodes := 0, 0, 0, map[string]bool{}
@@ -222,7 +236,7 @@ func (e *explainer) endpoints() {
 		advice = "check spec.selector of the Service, and whether pods with these labels run in its namespace"
 	case ready == 0:
 		step.Verdict = VerdictFailed
-		advice = "check why the pods are not ready: kubectl -n " + e.svc.Namespace + " get pods"
+		advice = e.remedy(problem.Unannounced.Of(v1beta1.ReasonNoEndpoints))
 	case local && len(nodes) == 0:
 		step.Verdict = VerdictUnknown
 		step.Text += "; externalTrafficPolicy is Local, but the endpoints name no node, so every node may announce it"

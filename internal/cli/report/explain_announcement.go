@@ -12,7 +12,7 @@ import (
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/planner"
 	"heraldlb.io/herald/internal/planner/owner"
-	"heraldlb.io/herald/internal/reports"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -40,7 +40,7 @@ func (e *explainer) announcement(held []service.Held) {
 		e.connections(o)
 		e.currentAnnouncements(h.Addr)
 		e.clients(h.Addr)
-		e.announcingNodes(h.Addr)
+		e.nodeFaults(h.Addr)
 		e.answers(o)
 	}
 }
@@ -67,7 +67,7 @@ func (e *explainer) advertisements(o planner.Outlook) bool {
 	}
 	step.Text = "selected by " + list(selected)
 	if len(selected) > 0 {
-		e.step(step, "")
+		e.step(step)
 		return true
 	}
 	step.Verdict, step.Text = VerdictFailed, fmt.Sprintf("no advertisement selects pool %s and this Service, so the address is not announced", o.Pool)
@@ -98,13 +98,13 @@ func (e *explainer) nodes(o planner.Outlook) {
 	}
 	step.Text = fmt.Sprintf("%d of %d can announce it by ARP or NDP", eligible, len(o.Verdicts))
 	if eligible > 0 || len(o.Routes) > 0 {
-		e.step(step, "")
+		e.step(step)
 		return
 	}
 	step.Verdict = VerdictFailed
 	advice := cmp.Or(o.Mismatch, "make one of the nodes eligible: the reasons are listed above")
 	if len(o.Verdicts) == 0 {
-		step.Text, advice = "there are no nodes and no speakers", "check that the speakers are running: heraldctl speakers"
+		step.Text, advice = "there are no nodes and no speakers", e.remedy(problem.NotAnnounced)
 	}
 	e.step(step, advice)
 }
@@ -148,7 +148,7 @@ func (e *explainer) routers(o planner.Outlook) {
 	case len(o.Routes) == 0:
 		step.Verdict, advice = VerdictFailed, "check nodeSelectors of the BGPAdvertisement, the nodes' labels, and the Service's endpoints"
 	case up+observed == 0:
-		step.Verdict, advice = VerdictFailed, "check why no session is established: heraldctl peers"
+		step.Verdict, advice = VerdictFailed, e.remedy(problem.Unannounced.Of(service.ReasonNoSession))
 	case down > 0:
 		step.Verdict, advice = VerdictWarning, "check why a session is not established: heraldctl peers"
 	}
@@ -171,7 +171,10 @@ func (e *explainer) connections(o planner.Outlook) {
 	advice := ""
 	if len(o.Serving) == 0 {
 		step.Verdict, step.Text = VerdictWarning, "distribution is AllNodes, but no node can distribute connections: each serves what reaches it"
-		advice = "check the condition NotSteering of the Speakers: heraldctl doctor"
+		advice = problem.NotSteering.Remedy
+		for _, sp := range e.speakers {
+			advice = cmp.Or(sp.remedy(problem.NotSteering), advice)
+		}
 	}
 	e.step(step, advice)
 }
@@ -179,7 +182,7 @@ func (e *explainer) connections(o planner.Outlook) {
 // currentAnnouncements describes what the speakers report.
 func (e *explainer) currentAnnouncements(addr netip.Addr) {
 	step := Step{Title: "Announcement", Address: addr.String(), Verdict: VerdictOK}
-	if e.skip(step, "AnnouncementSlices") {
+	if e.skip(step, InputAnnouncements) {
 		return
 	}
 	announced := false
@@ -193,20 +196,12 @@ func (e *explainer) currentAnnouncements(addr netip.Addr) {
 	advice := ""
 	switch {
 	case step.Text == "":
-		step.Verdict, advice = VerdictFailed, "check that the speakers are running: heraldctl speakers"
+		step.Verdict, advice = VerdictFailed, e.remedy(problem.NotAnnounced)
 		step.Text = cmp.Or(e.formerOwners()[holding{e.key.String(), addr}], "no speaker has reported the address")
 	case !announced:
 		step.Verdict = VerdictFailed
 	}
 	e.step(step, advice)
-}
-
-// unreachedRemedies are what users can do if other nodes do not reach an address.
-var unreachedRemedies = map[v1beta1.AttemptResult]string{
-	v1beta1.ResultPartly: "check the pods' network between nodes (the network plugin's tunnel, firewalls), the NetworkPolicies of the pods, " +
-		"and net.bridge.bridge-nf-call-iptables on nodes whose uplink is a bridge",
-	v1beta1.ResultNoAnswer: "check the service proxy of the node that announces the address, firewalls between nodes, and the NetworkPolicies of the pods",
-	v1beta1.ResultRefused:  "check targetPort of the Service, and that its pods listen there",
 }
 
 // clients describes what other nodes found when they tried the address as clients would.
@@ -225,14 +220,9 @@ func (e *explainer) clients(addr netip.Addr) {
 			step.Verdict = VerdictWarning
 		}
 	}
-	advice := unreachedRemedies[r.Result]
-	var about []reports.Announcement
-	for _, a := range e.announced {
-		if a.source.Addr == addr {
-			about = append(about, a.source)
-		}
-	}
-	if why := r.Why(about); why != "" && len(r.Failed) > 0 {
+	advice := e.remedy(problem.Unreached.Of(string(r.Result)))
+	about := keep(e.announced, func(a Announcement) bool { return a.source.Addr == addr })
+	if why := whyUnreached(r, about); why != "" && len(r.Failed) > 0 {
 		step.Evidence, advice = append(step.Evidence, why), why
 	}
 	e.step(step, advice)
@@ -245,40 +235,44 @@ func (e *explainer) owns(node string, addr netip.Addr) bool {
 	})
 }
 
-// announcingNodes describes whether nodes that announce the address forward its traffic, and who else answers for it.
-func (e *explainer) announcingNodes(addr netip.Addr) {
-	step := Step{Title: "Node", Address: addr.String(), Verdict: VerdictOK}
-	advice := ""
-	for _, sp := range Speakers(e.Snapshot) {
-		if !e.owns(sp.Node, addr) {
-			continue
+// nodeFaults describes whether nodes that announce the address forward its traffic, and the problems of nodes that affect it.
+func (e *explainer) nodeFaults(addr netip.Addr) {
+	step := Step{Title: "Node", Address: addr.String(), Verdict: VerdictOK, Text: "how the nodes handle the traffic"}
+	var advice []string
+	add := func(f Finding) {
+		text, verdict := f.node+": "+f.Message, f.verdict()
+		if f.address != "" { // others answer for it, so it is not announced as it should be
+			verdict = VerdictFailed
 		}
-		switch {
-		case sp.silent:
-			if step.Verdict == VerdictOK {
-				step.Verdict = VerdictWarning
-			}
-			step.Evidence = append(step.Evidence, sp.Node+": "+silentServicePath)
-			advice = checkServiceProxy
+		if f.isNote() { // the advice is only for what needs attention
+			text += ": " + f.Remedy
+		} else {
+			step.Verdict, advice = worse(step.Verdict, verdict), append(advice, f.Remedy)
+		}
+		step.Evidence = append(step.Evidence, text)
+	}
+	all := slices.Concat(addressConflicts(e.Snapshot, nil), kernelAnswers(e.Snapshot, nil))
+	for _, sp := range e.speakers {
+		all = append(all, sp.measured...)
+		switch f, broken := sp.brokenServicePath(); {
+		case !e.owns(sp.Node, addr):
+		case broken:
+			add(f)
 		case sp.ServicePath == metav1.ConditionTrue:
 			step.Evidence = append(step.Evidence, sp.Node+": its service proxy is healthy")
-		case sp.ServicePath == metav1.ConditionFalse:
-			step.Verdict = VerdictFailed
-			step.Evidence = append(step.Evidence, sp.Node+": its service proxy is not healthy, so traffic does not reach the pods")
-			advice = checkServiceProxy
 		default:
 			step.Evidence = append(step.Evidence, sp.Node+": the state of its service proxy is unknown")
 		}
 	}
-	for _, f := range append(addressConflicts(e.Snapshot, nil), kernelAnswers(e.Snapshot, nil)...) {
-		if f.address == addr.String() {
-			step.Verdict = VerdictFailed
-			step.Evidence, advice = append(step.Evidence, f.Object+": "+f.Message), f.Remedy
+	suffering := sufferers(e.Snapshot)
+	for _, f := range all {
+		otherAddress := f.address != "" && f.address != addr.String()
+		otherOwner := f.problem.Affects == problem.Announced && !e.owns(f.node, addr)
+		if !otherAddress && !otherOwner && slices.Contains(suffering(f), e.key.String()) {
+			add(f)
 		}
 	}
-	if step.Evidence == nil {
-		return
+	if step.Evidence != nil {
+		e.step(step, advice...)
 	}
-	step.Text = "how the announcing nodes handle the traffic"
-	e.step(step, advice)
 }

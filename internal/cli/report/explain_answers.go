@@ -1,21 +1,22 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/planner"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/reports"
 )
 
 // answers describes by which way answers to clients in other networks leave the announcing nodes, unless there is only one.
 func (e *explainer) answers(o planner.Outlook) {
 	step := Step{Title: "Answers", Address: o.Addr.String(), Verdict: VerdictOK}
+	advice := ""
 	for i := range e.Speakers {
 		sp, text := &e.Speakers[i], ""
 		path := sp.Status.ReturnPath
@@ -28,9 +29,9 @@ func (e *explainer) answers(o planner.Outlook) {
 			continue
 		case path.Problem != "":
 			text = fmt.Sprintf("follow the routes of node %s: %s", sp.Name, path.Problem)
-			has := func(condition string) bool { return meta.IsStatusConditionTrue(sp.Status.Conditions, condition) }
-			if has(v1beta1.SpeakerNotSteering) || has(v1beta1.SpeakerReturnPathLost) {
-				step.Verdict = VerdictWarning
+			node := speakerOf(sp)
+			if remedy := cmp.Or(node.remedy(problem.ReturnPathLost), node.remedy(problem.NotSteering)); remedy != "" {
+				step.Verdict, advice = VerdictWarning, remedy
 			}
 		default:
 			const format = "leave node %s by the interface and the router by which the requests came (%s)"
@@ -42,7 +43,7 @@ func (e *explainer) answers(o planner.Outlook) {
 		step.add(text)
 	}
 	if step.Text != "" {
-		e.step(step, "see docs/return-path.md")
+		e.step(step, advice)
 	}
 }
 

@@ -80,7 +80,7 @@ func TestExplainSaysByWhichWayAnswersLeave(t *testing.T) {
 
 // Missing permissions, for example for Nodes, do not make a working Service fail.
 func TestExplainReportsUnreadInputsAsUnknown(t *testing.T) {
-	for unread, remove := range map[string]func(*Snapshot){
+	for unread, remove := range map[Input]func(*Snapshot){
 		"Speakers":           func(s *Snapshot) { s.Speakers = nil },
 		"AnnouncementSlices": func(s *Snapshot) { s.AnnouncementSlices = nil },
 		"Nodes":              func(s *Snapshot) { s.Nodes = nil },

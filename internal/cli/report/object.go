@@ -73,7 +73,7 @@ func ObjectOf(s *Snapshot, kind, name string) Object {
 	o.Announcements = keep(Announcements(s, Filter{}), concerns)
 	st := StatusOf(s)
 	about := func(f Finding) bool {
-		return f.Object == o.Object || kind == KindNode && (f.Object == "Speaker/"+name || f.node == name)
+		return f.Object == o.Object || kind == KindNode && f.node == name
 	}
 	o.Findings = keep(st.Findings, about)
 	o.Causes = keep(st.Causes, func(c Cause) bool { return slices.ContainsFunc(c.First, about) })

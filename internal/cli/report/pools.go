@@ -14,6 +14,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/problem"
 )
 
 // Pool is an IPAddressPool and its usage.
@@ -75,7 +76,7 @@ func stateOf(conditions []metav1.Condition) (state, message string, tone Tone) {
 	case available.Status == metav1.ConditionFalse:
 		return available.Reason, available.Message, Warn
 	}
-	return "Unknown", "the controller has not processed the pool yet: check that it is running (heraldctl status)", Warn
+	return problem.PoolNotConsidered.ID, problem.PoolNotConsidered.Meaning, Warn
 }
 
 func family(name corev1.IPFamily, c *v1beta1.AddressCounts) Family {

@@ -1,8 +1,6 @@
 package report
 
 import (
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +11,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/controller"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -159,8 +158,10 @@ func TestServicesGetAnAddressWhenUsersFollowTheAdvice(t *testing.T) {
 			"or request another address for it":                        func(u *unserved) { u.request(service.AnnotationAddresses, "192.0.2.31") },
 		}},
 	}
-	if tested, all := slices.Sorted(maps.Keys(cases)), slices.Sorted(maps.Keys(remedies)); !slices.Equal(tested, all) {
-		t.Errorf("there are remedies for %v, and tests for %v", all, tested)
+	for _, p := range problem.All() {
+		if _, tested := cases[p.ID]; p.Condition.Type == service.ConditionAllocated && p.Remedy != "" && !tested {
+			t.Errorf("the remedy of %s has no test", p.ID)
+		}
 	}
 	for reason, c := range cases {
 		for clause, follow := range c.advice {
@@ -172,8 +173,8 @@ func TestServicesGetAnAddressWhenUsersFollowTheAdvice(t *testing.T) {
 				t.Errorf("%s: the Service is refused because of %q", reason, got)
 				continue
 			}
-			if !strings.Contains(remedies[reason], clause) {
-				t.Errorf("%s: the advice %q does not say %q", reason, remedies[reason], clause)
+			if remedy := problem.Unassigned.Of(reason).Remedy; !strings.Contains(remedy, clause) {
+				t.Errorf("%s: the advice %q does not say %q", reason, remedy, clause)
 			}
 			if follow(u); u.refusal() != "" {
 				t.Errorf("%s: after the advice %q, the Service is refused because of %s", reason, clause, u.refusal())

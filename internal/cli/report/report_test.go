@@ -358,7 +358,7 @@ func TestOtherHeraldIsFoundByNamespace(t *testing.T) {
 
 func TestStatusReportsInvalidDocuments(t *testing.T) {
 	s := routed("Established")
-	s.Source = "ConfigMap herald-system/herald-config"
+	s.Namespace, s.ConfigMap = "herald-system", "herald-config"
 	s.Documents = []metav1.Condition{{Type: "Accepted", Status: metav1.ConditionFalse, Reason: config.ReasonInvalidDocument, Message: "line 4"}}
 	if !slices.ContainsFunc(StatusOf(s).Findings, func(f Finding) bool {
 		return f.Object == "ConfigMap/herald-system/herald-config" && f.Reason == config.ReasonInvalidDocument && f.Message == "line 4"
@@ -391,18 +391,6 @@ func TestFullPoolOfOneAddressIsNoProblem(t *testing.T) {
 		warns := slices.ContainsFunc(st.Summary(), func(row []Cell) bool { return row[0].Text == "Pools" && row[1].Tone != Good })
 		if found != c.finding || warns != c.finding {
 			t.Errorf("full pool of %s addresses, waiting Service %t: finding %t, warning in the summary %t, want %t", c.total, c.waiting, found, warns, c.finding)
-		}
-	}
-}
-
-func TestRemedyOfASessionFitsItsLastError(t *testing.T) {
-	for why, want := range map[string]string{
-		"dial tcp 192.0.2.1:179: connect: connection refused": "start BGP on the router",
-		"cease: maximum number of prefixes reached":           "raise the router's prefix limit",
-		"dial tcp 192.0.2.1:179: i/o timeout":                 "check that the router is running",
-	} {
-		if got := sessionRemedy(why); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: %s, want %q", why, got, want)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"heraldlb.io/herald/internal/kube"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -62,31 +63,35 @@ func renewalWritten(l *coordinationv1.Lease) (last time.Time) {
 	return last
 }
 
+// The objects of Herald's installation.
+func (s *Snapshot) deployment() object { return object{"Deployment", s.Namespace, "herald-controller"} }
+func (s *Snapshot) daemonSet() object  { return object{"DaemonSet", s.Namespace, "herald-speaker"} }
+func (s *Snapshot) lease() object      { return object{"Lease", s.Namespace, "herald-controller"} }
+
 func controllerProblems(s *Snapshot, st *Status) (out []Finding) {
-	c, object := st.Controllers, "Deployment/"+s.Namespace+"/herald-controller"
+	c := st.Controllers
 	switch {
 	case s.Deployment == nil:
 	case c.Ready == 0:
-		out = append(out, failure(object, "NoControllerReady", "no controller is ready: new Services wait for addresses, and existing ones keep theirs",
-			"kubectl -n "+s.Namespace+" describe deployment herald-controller"))
+		out = append(out, found(problem.NoControllerReady, s.deployment(), problem.NoControllerReady.Meaning))
 	case c.Ready < c.Desired:
-		out = append(out, warning(object, "ControllerNotReady", fmt.Sprintf("%d of %d controllers are ready", c.Ready, c.Desired),
-			"kubectl -n "+s.Namespace+" get pods -l app.kubernetes.io/component=controller"))
+		message := fmt.Sprintf("%d of %d controllers are ready", c.Ready, c.Desired)
+		out = append(out, found(problem.ControllerNotReady, s.deployment(), message))
 	}
 	if c.Renewed.IsZero() {
 		return out
 	}
-	object = "Lease/" + s.Namespace + "/herald-controller"
 	if clock := s.Lease.Spec.RenewTime.Time; !clock.Equal(c.Renewed) {
 		how := Age(c.Renewed, clock) + " behind"
 		if clock.After(c.Renewed) {
 			how = Age(clock, c.Renewed) + " ahead of"
 		}
-		out = append(out, warning(object, "ClockSkew", fmt.Sprintf("the clock of controller %s is %s the API server's: times and ages are displayed wrongly; nothing else is affected", c.Leader, how),
-			"synchronize the clocks of all machines, for example with NTP"))
+		const format = "the clock of controller %s is %s the API server's: " +
+			"times and ages are displayed wrongly; nothing else is affected"
+		out = append(out, found(problem.ClockSkew, s.lease(), fmt.Sprintf(format, c.Leader, how)))
 	}
 	if s.Now.Sub(c.Renewed) > maxLeaseAge {
-		out = append(out, failure(object, "NoLeader", "no controller is leading", "kubectl -n "+s.Namespace+" logs deploy/herald-controller").since(c.Renewed))
+		out = append(out, found(problem.NoLeader, s.lease(), problem.NoLeader.Meaning).since(c.Renewed))
 	}
 	return out
 }
@@ -99,14 +104,16 @@ func kubernetesVersion(s *Snapshot, _ *Status) []Finding {
 	if err != nil || v.AtLeast(version.MustParseGeneric(oldestKubernetes)) {
 		return nil
 	}
-	return []Finding{failure("Kubernetes/"+s.ServerVersion, "UnsupportedKubernetes", "Herald requires Kubernetes "+oldestKubernetes, "upgrade the cluster")}
+	kubernetes := object{kind: "Kubernetes", name: s.ServerVersion}
+	return []Finding{found(problem.UnsupportedKubernetes, kubernetes, "Herald requires Kubernetes "+oldestKubernetes)}
 }
 
 func missingCRDs(s *Snapshot, _ *Status) (out []Finding) {
 	for _, u := range s.Unread {
 		if u.NoKind && !s.FromConfigMap {
-			f := failure("Kind/"+u.What, "NotInstalled", "the API server does not serve "+u.What, "kubectl apply --server-side -f manifests/herald.yaml")
-			f.summary = "the API server does not serve Herald's kinds"
+			kind := string(u.What)
+			f := found(problem.KindNotInstalled, object{kind: "Kind", name: kind}, "the API server does not serve "+kind)
+			f.summary = problem.KindNotInstalled.Meaning
 			out = append(out, f)
 		}
 	}
@@ -125,8 +132,8 @@ func missingRights(s *Snapshot, _ *Status) (out []Finding) {
 		}
 	}
 	for _, account := range slices.Sorted(maps.Keys(missing)) {
-		out = append(out, failure("ServiceAccount/"+account, "NotAllowed", "missing permissions: "+strings.Join(missing[account], ", "),
-			"apply Herald's manifest again: its ClusterRole or binding was changed or removed"))
+		message := "missing permissions: " + strings.Join(missing[account], ", ")
+		out = append(out, found(problem.NotAllowed, object{kind: "ServiceAccount", name: account}, message).alone())
 	}
 	return out
 }
@@ -134,8 +141,8 @@ func missingRights(s *Snapshot, _ *Status) (out []Finding) {
 func podProblems(s *Snapshot, _ *Status) (out []Finding) {
 	for i := range s.Pods {
 		if p := &s.Pods[i]; !podReady(p) && p.DeletionTimestamp == nil {
-			f := failure("Pod/"+p.Namespace+"/"+p.Name, "PodNotReady", "not ready on node "+p.Spec.NodeName+": "+podState(p),
-				fmt.Sprintf("kubectl -n %s logs %s", p.Namespace, p.Name))
+			message := "not ready on node " + p.Spec.NodeName + ": " + podState(p)
+			f := found(problem.PodNotReady, object{"Pod", p.Namespace, p.Name}, message).alone()
 			for _, c := range p.Status.Conditions {
 				if c.Type == corev1.PodReady {
 					f.Since = c.LastTransitionTime.Time
@@ -145,8 +152,8 @@ func podProblems(s *Snapshot, _ *Status) (out []Finding) {
 		}
 	}
 	if d := s.DaemonSet; d != nil && d.Status.NumberReady < d.Status.DesiredNumberScheduled {
-		out = append(out, failure("DaemonSet/"+d.Namespace+"/"+d.Name, "SpeakersNotReady", fmt.Sprintf("%d of %d speakers are ready", d.Status.NumberReady, d.Status.DesiredNumberScheduled),
-			"kubectl -n "+d.Namespace+" get pods -l app.kubernetes.io/component=speaker -o wide"))
+		message := fmt.Sprintf("%d of %d speakers are ready", d.Status.NumberReady, d.Status.DesiredNumberScheduled)
+		out = append(out, found(problem.SpeakersNotReady, s.daemonSet(), message))
 	}
 	return out
 }
@@ -194,14 +201,13 @@ func VersionLines(nodes map[string][]string) (texts []string) {
 
 func versionSkew(s *Snapshot, _ *Status) (out []Finding) {
 	if texts := VersionLines(Versions(s)); len(texts) > 1 {
-		out = append(out, warning("DaemonSet/"+s.Namespace+"/herald-speaker", "VersionSkew", "speakers have different versions: "+strings.Join(texts, "; "),
-			"finish the rollout: kubectl -n "+s.Namespace+" rollout status ds/herald-speaker"))
+		out = append(out, found(problem.SpeakerSkew, s.daemonSet(), problem.SpeakerSkew.Meaning+": "+strings.Join(texts, "; ")))
 	}
 	if s.Deployment != nil && s.DaemonSet != nil {
 		controller, speaker := imageTag(s.Deployment.Spec.Template.Spec), imageTag(s.DaemonSet.Spec.Template.Spec)
 		if controller != speaker && controller != "" && speaker != "" {
-			out = append(out, warning("Deployment/"+s.Namespace+"/herald-controller", "VersionSkew",
-				fmt.Sprintf("the controller's image is %s, the speakers' %s", controller, speaker), "apply the manifest of one release"))
+			message := fmt.Sprintf("the controller's image is %s, the speakers' %s", controller, speaker)
+			out = append(out, found(problem.ImageSkew, s.deployment(), message))
 		}
 	}
 	return out
@@ -217,15 +223,11 @@ func imageTag(p corev1.PodSpec) string {
 	return tag
 }
 
-// What users read about controllers that run with --observe.
-const (
-	observingControllers = "the controllers run with --observe: they assign no addresses"
-	activate             = "compare with heraldctl observe; to activate Herald, apply its manifest without --observe"
-)
+const observingControllers = "the controllers run with --observe: they assign no addresses"
 
 func observingPrograms(s *Snapshot, st *Status) (out []Finding) {
 	if st.Controllers.Observing {
-		out = append(out, warning("Deployment/"+s.Namespace+"/herald-controller", "Observing", observingControllers, activate))
+		out = append(out, found(problem.Observing, s.deployment(), observingControllers).alone())
 	}
 	n := 0
 	for _, sp := range st.Speakers {
@@ -234,8 +236,8 @@ func observingPrograms(s *Snapshot, st *Status) (out []Finding) {
 		}
 	}
 	if n > 0 {
-		out = append(out, warning("DaemonSet/"+s.Namespace+"/herald-speaker", "Observing",
-			fmt.Sprintf("%d of %s run with --observe: they announce nothing", n, Count(len(st.Speakers), "speaker")), activate))
+		message := fmt.Sprintf("%d of %s run with --observe: they announce nothing", n, Count(len(st.Speakers), "speaker"))
+		out = append(out, found(problem.Observing, s.daemonSet(), message).alone())
 	}
 	return out
 }
@@ -255,15 +257,16 @@ func otherLoadBalancers(s *Snapshot, _ *Status) (out []Finding) {
 	if s.Class != "" || s.Observes() {
 		return nil // Herald does not serve Services without a class
 	}
-	const remedy = "let only one of them serve Services without a class: run Herald's controller with --lb-class=" + service.Class + ", or configure a class for the other one"
 	for _, w := range s.Workloads {
 		for _, part := range slices.Sorted(maps.Keys(loadBalancerImages)) {
 			if w.Namespace == s.Namespace && part == ownImage {
 				continue
 			}
 			if slices.ContainsFunc(w.Images, func(image string) bool { return strings.Contains(image, part) }) {
-				out = append(out, warning(w.Kind+"/"+w.Namespace+"/"+w.Name, "OtherLoadBalancer",
-					loadBalancerImages[part]+" runs in this cluster and may also serve Services without a loadBalancerClass", remedy))
+				f := found(problem.OtherLoadBalancer, object{w.Kind, w.Namespace, w.Name},
+					loadBalancerImages[part]+" runs in this cluster and may also serve Services without a loadBalancerClass")
+				f.cause.subject = part
+				out = append(out, f)
 			}
 		}
 	}
@@ -271,7 +274,8 @@ func otherLoadBalancers(s *Snapshot, _ *Status) (out []Finding) {
 		svc := &s.Services[i]
 		if svc.Spec.LoadBalancerClass == nil && service.OfClass(svc, "") && len(service.GivenTo(svc)) == 0 && len(svc.Status.LoadBalancer.Ingress) > 0 {
 			ingress := svc.Status.LoadBalancer.Ingress[0]
-			out = append(out, failure("Service/"+svc.Namespace+"/"+svc.Name, "AddressOfAnother", cmp.Or(kube.IngressManager(svc), "another client")+" assigned "+ingress.IP+ingress.Hostname, remedy))
+			message := cmp.Or(kube.IngressManager(svc), "another client") + " assigned " + ingress.IP + ingress.Hostname
+			out = append(out, found(problem.AddressOfAnother, serviceObject(svc), message))
 		}
 	}
 	return out
@@ -283,8 +287,11 @@ func assigningPlugins(s *Snapshot, _ *Status) (out []Finding) {
 	if s.Class != "" || s.Observes() {
 		return nil
 	}
-	add := func(object, who, remedy string) {
-		out = append(out, warning(object, "OtherLoadBalancer", who+" to Services without a loadBalancerClass, and replaces those of Herald", remedy))
+	add := func(kind, name, who, remedy string) {
+		f := found(problem.OtherLoadBalancer, object{kind: kind, name: name},
+			who+" to Services without a loadBalancerClass, and replaces those of Herald")
+		f.Remedy, f.cause.subject = remedy, who
+		out = append(out, f)
 	}
 	var cilium, calico string // their settings
 	for _, o := range s.Assigners {
@@ -299,18 +306,18 @@ func assigningPlugins(s *Snapshot, _ *Status) (out []Finding) {
 		switch o.GetKind() {
 		case "CiliumLoadBalancerIPPool":
 			if disabled, _, _ := unstructured.NestedBool(o.Object, "spec", "disabled"); !disabled && (cilium == "" || cilium == "lbipam") {
-				add(o.GetKind()+"/"+o.GetName(), "Cilium assigns addresses of this pool", "set defaultLBServiceIPAM of Cilium's chart to none, and restart the Deployment cilium-operator")
+				add(o.GetKind(), o.GetName(), "Cilium assigns addresses of this pool", "set defaultLBServiceIPAM of Cilium's chart to none, and restart the Deployment cilium-operator")
 			}
 		case "IPPool":
 			if uses, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "allowedUses"); slices.Contains(uses, "LoadBalancer") && calico != "RequestedServicesOnly" {
-				add(o.GetKind()+"/"+o.GetName(), "Calico assigns addresses of this pool",
+				add(o.GetKind(), o.GetName(), "Calico assigns addresses of this pool",
 					`kubectl patch kubecontrollersconfiguration default --type merge -p '{"spec":{"controllers":{"loadBalancer":{"assignIPs":"RequestedServicesOnly"}}}}'`)
 			}
 		}
 	}
 	for _, n := range s.Nodes {
 		if runs, _ := service.RunsServiceLB(&n); runs {
-			add("Node/"+n.Name, "k3s runs ServiceLB, which assigns nodes' addresses", "start each server of k3s with --disable=servicelb")
+			add(KindNode, n.Name, "k3s runs ServiceLB, which assigns nodes' addresses", "start each server of k3s with --disable=servicelb")
 		}
 	}
 	return out
@@ -323,5 +330,6 @@ func excludedNodes(s *Snapshot, _ *Status) []Finding {
 	if len(s.Nodes) == 0 || slices.ContainsFunc(s.Nodes, eligible) {
 		return nil
 	}
-	return []Finding{failure("Node/"+s.Nodes[0].Name, "EveryNodeExcluded", "every node has the label "+label+", so no node may announce addresses", "kubectl label node NODE "+label+"-")}
+	p := problem.EveryNodeExcluded
+	return []Finding{found(p, object{kind: KindNode, name: s.Nodes[0].Name}, p.Meaning)}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // sceneInputs are the parts of a Snapshot that predictions require.
-var sceneInputs = []string{"Speakers", "AnnouncementSlices", "Nodes", "EndpointSlices"}
+var sceneInputs = []Input{InputSpeakers, InputAnnouncements, InputNodes, InputEndpointSlices}
 
 // scene returns what the speakers know, for predictions with their code.
 func (s *Snapshot) scene(cfg *config.Config) planner.Scene {

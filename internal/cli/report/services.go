@@ -2,9 +2,8 @@ package report
 
 import (
 	"cmp"
-	"maps"
 	"net/netip"
-	"strings"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,6 +11,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/ipam"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
@@ -24,54 +24,62 @@ type counter struct {
 	byService        map[string][]Announcement
 	former           map[holding]string
 	lastSession      map[string]time.Time
-	blame            func(name string, f Finding) Finding
+	blame            func(Finding) Finding
 }
 
 // countServices sets st.Services, and st.waiting to the reasons why some of them do not work.
 func (st *Status) countServices(s *Snapshot) {
-	c := counter{Status: st, settled: s.reported(), observes: s.Observes(), unread: s.unread("AnnouncementSlices"),
-		byService: announcementsByService(s), former: s.formerOwners(), blame: st.blame(s), lastSession: st.lastSessions()}
+	c := counter{
+		Status: st, settled: s.reported(), observes: s.Observes(), unread: s.unread(InputAnnouncements),
+		byService: announcementsByService(s), former: s.formerOwners(), blame: st.blame(s), lastSession: st.lastSessions(),
+	}
 	for i := range s.Services {
 		if svc := &s.Services[i]; service.OfClass(svc, s.Class) {
 			c.count(svc)
 		}
 	}
-	maps.DeleteFunc(st.down, func(_ string, down bool) bool { return !down })
 	st.Services.Unreachable = len(st.down)
 }
 
 func (c *counter) count(svc *corev1.Service) {
 	c.Services.Total++
-	name, before := svc.Namespace+"/"+svc.Name, len(c.waiting)
+	name, before := serviceObject(svc).key(), len(c.waiting)
 	held := c.addresses(svc)
-	works, reached := 0, 0 // addresses
+	announced, works, reached := 0, 0, 0 // addresses
 	for _, h := range held {
-		f := c.unannounced(svc, name, h.Addr)
-		r := c.reach[holding{name, h.Addr}]
-		if f == nil {
-			f = c.unreached(svc, name, h.Addr, r)
+		if f := c.unannounced(svc, h); f != nil {
+			c.wait(*f)
+			continue
 		}
+		announced++
+		r := c.reach[holding{name, h.Addr}]
+		f := c.unreached(svc, h.Addr, r)
 		if f == nil || f.Reason == string(v1beta1.ResultPartly) {
 			works++
 		}
 		if f != nil {
-			c.waiting = append(c.waiting, *f)
+			c.wait(*f)
 		} else if r.Result == v1beta1.ResultReached {
 			reached++
 		}
 	}
-	if works > 0 && works == len(held) && !c.unread {
+	if announced > 0 && announced == len(held) && !c.unread {
 		c.Services.Announced++
 	}
 	if reached > 0 && reached == len(held) {
 		c.Services.Reached++
 	}
-	for j := range c.waiting[before:] {
-		f := &c.waiting[before+j]
-		f.Object, f.Remedy = "Service/"+name, cmp.Or(f.Remedy, "heraldctl explain service "+name)
-		f.service, f.down = name, works == 0
-		c.down[name] = c.down[name] || f.down
+	if works == 0 && len(c.waiting) > before {
+		c.down[name] = true
 	}
+}
+
+// wait records why a Service does not work.
+func (c *counter) wait(f Finding) {
+	if f.Remedy == "" { // the message has it
+		f.Remedy = "heraldctl explain service " + f.Service()
+	}
+	c.waiting = append(c.waiting, f)
 }
 
 // addresses returns the addresses of a Service, and records why it lacks some.
@@ -84,86 +92,126 @@ func (c *counter) addresses(svc *corev1.Service) []service.Held {
 		}
 		return held
 	case allocated == nil:
-		c.waiting = append(c.waiting, failure("", "NotConsidered", "no controller has processed the Service yet", "check that a controller is ready and serves its class").since(svc.CreationTimestamp.Time))
+		p := problem.NotConsidered
+		c.wait(found(p, serviceObject(svc), p.Meaning).since(svc.CreationTimestamp.Time))
 	case allocated.Status != metav1.ConditionTrue:
-		f := failure("", allocated.Reason, allocated.Message, "").since(allocated.LastTransitionTime.Time)
-		if pool := svc.Annotations[service.AnnotationAddressPool]; pool != "" && f.Reason == string(ipam.PoolExhausted) {
-			f.cause = f.Reason + " " + pool
+		f := found(problem.Unassigned.Of(allocated.Reason), serviceObject(svc), allocated.Message)
+		f.cause.subject = svc.Annotations[service.AnnotationAddressPool]
+		if f.cause.subject != "" && f.Reason == string(ipam.PoolExhausted) {
+			f.cause.problem = problem.PoolUnavailable.Of(f.Reason)
 		}
-		c.waiting = append(c.waiting, f)
+		c.wait(f.since(allocated.LastTransitionTime.Time))
 	default:
 		c.Services.Addressed++
 	}
 	return service.GivenTo(svc)
 }
 
-// unannounced returns why an address is not announced, or nil if it is.
-func (c *counter) unannounced(svc *corev1.Service, name string, addr netip.Addr) *Finding {
-	f, announced := announced(addr.String(), c.byService[name], c.lastSession, c.observes)
-	if announced || c.unread {
+// unannounced returns why an address is not announced, or nil if it is. If the controllers only observe, it is enough
+// that a node would announce it.
+func (c *counter) unannounced(svc *corev1.Service, h service.Held) *Finding {
+	if c.unread {
 		return nil
 	}
-	f.address = addr.String()
-	if gone := c.former[holding{name, addr}]; gone != "" && f.Reason == reasonNotAnnounced {
-		f.Message = f.address + " is not announced: " + gone
+	o := serviceObject(svc)
+	because := func(p problem.Problem, why string) Finding {
+		f := found(p, o, h.Addr.String()+" is not announced: "+why)
+		f.address, f.summary = h.Addr.String(), why
+		return f
 	}
-	if pool := "selects pool " + svc.Annotations[service.AnnotationPool]; f.Reason == v1beta1.ReasonNoAdvertisement && strings.Contains(f.Message, pool) {
-		f.summary = "no advertisement " + pool
+	f := because(problem.NotAnnounced, cmp.Or(c.former[holding{o.key(), h.Addr}], "no speaker reports why"))
+	for _, a := range c.byService[o.key()] {
+		switch {
+		case a.source.Addr != h.Addr:
+		case a.Role == v1beta1.RoleNone:
+			f = because(problem.Unannounced.Of(a.Reason), a.Message).since(a.Since)
+			f.cause.subject, f.summary = c.inCommon(f, h.Pool)
+		case a.observed() && !c.observes:
+			f = because(problem.Unannounced.Of(service.ReasonObserving), "the speaker of node "+a.Node+" runs with --observe")
+		case !a.withoutSession():
+			return nil
+		case f.Reason != service.ReasonNoSession || !c.lastSession[a.Node].Before(f.Since): // the last node to lose one
+			f = because(problem.Unannounced.Of(service.ReasonNoSession), "node "+a.Node+" has no established BGP session")
+			f.node, f.Since = a.Node, c.lastSession[a.Node]
+		}
 	}
-	f = c.blame(name, f)
+	f = c.blame(f)
 	return &f
+}
+
+// inCommon returns the subject and the summary that the finding about an address of a pool shares with others. The
+// speakers' messages name the Service.
+func (c *counter) inCommon(f Finding, pool string) (subject, summary string) {
+	accepted := func(p Pool) bool { return p.Name == pool && p.accepted }
+	switch {
+	case f.Reason == v1beta1.ReasonNoEndpoints:
+		return "", f.problem.Meaning
+	case f.Reason == v1beta1.ReasonNoAdvertisement && slices.ContainsFunc(c.Pools, accepted):
+		return pool, "no advertisement selects pool " + pool
+	}
+	return pool, f.summary
 }
 
 // unreached returns why clients do not reach an address that is announced, or nil if nothing speaks against it.
-func (c *counter) unreached(svc *corev1.Service, name string, addr netip.Addr, r reports.Reach) *Finding {
+func (c *counter) unreached(svc *corev1.Service, addr netip.Addr, r reports.Reach) *Finding {
+	o := serviceObject(svc)
 	if service.AdmitsNobody(svc) {
-		f := failure("", service.ReasonNoClients, "its loadBalancerSourceRanges admit no client on a network", "correct spec.loadBalancerSourceRanges of the Service")
+		p := problem.Unreached.Of(service.ReasonNoClients)
+		f := found(p, o, p.Meaning)
 		return &f
 	}
-	if r.Result == "" || len(r.Failed) == 0 || c.observes {
+	if len(r.Failed) == 0 || c.observes {
 		return nil
 	}
-	f := failure("", string(r.Result), r.Describe(addr.String()), "").since(r.Since)
+	f := found(problem.Unreached.Of(string(r.Result)), o, r.Describe(addr.String())).since(r.Since)
 	f.address = addr.String()
-	var about []reports.Announcement
-	for _, a := range c.byService[name] {
-		if a.source.Addr == addr {
-			about = append(about, a.source)
-			if a.ownsL2() {
-				f.cause = c.causeOn(a.Node)
-			}
-		}
-	}
-	if why := r.Why(about); why != "" {
+	all := keep(c.byService[o.key()], func(a Announcement) bool { return a.source.Addr == addr })
+	if why := whyUnreached(r, all); why != "" {
 		f.Message += ": " + why
-		f.cause, f.summary = cmp.Or(f.cause, f.Reason+" "+why), why
+		f.Remedy, f.cause.subject, f.summary = "", why, why
+	}
+	for _, a := range all {
+		if p, is := c.brokenNode(a.Node); is && a.ownsL2() {
+			f.cause = cause{problem: p}
+		}
 	}
 	return &f
 }
 
-// causeOn returns the cause of a finding about a node because of which connections to its addresses can fail.
-func (c *counter) causeOn(node string) string {
+// whyUnreached returns why clients do not reach an address that has these announcements, and what to do. It is empty if
+// that is unknown.
+func whyUnreached(r reports.Reach, all []Announcement) string {
+	var sources []reports.Announcement
+	for _, a := range all {
+		sources = append(sources, a.source)
+	}
+	return r.Why(sources)
+}
+
+// brokenNode returns a problem of a node because of which connections to its addresses can fail.
+func (c *counter) brokenNode(node string) (p problem.Problem, is bool) {
 	for _, sp := range c.Speakers {
 		if sp.Node != node {
 			continue
 		}
 		if sp.ServicePath == metav1.ConditionFalse {
-			return causeServicePath
+			return problem.ServicePathDown, true
 		}
-		for _, name := range []string{v1beta1.SpeakerReversePathFiltered, v1beta1.SpeakerConntrackFull} {
-			if sp.Problems[name] != "" {
-				return name
+		for _, f := range sp.measured {
+			// Probes come from the node's own link, so a fault of its routes does not explain them.
+			if f.problem.Check == problem.CheckPackets && f.problem.Affects == problem.Announced {
+				return f.problem, true
 			}
 		}
 	}
-	return ""
+	return p, false
 }
 
 // blame returns a function that sets the cause of an address without an announcement, if that is a router or a dead node.
-func (st *Status) blame(s *Snapshot) func(name string, f Finding) Finding {
-	routers, dead := map[string]string{}, deadSince(s)
+func (st *Status) blame(s *Snapshot) func(Finding) Finding {
+	routers, dead := map[string]cause{}, deadSince(s)
 	for _, p := range st.peers {
-		if !p.Up() && p.State != "Disabled" && routers[p.Node] == "" {
+		if _, known := routers[p.Node]; !known && !p.Up() && p.State != "Disabled" {
 			routers[p.Node] = p.cause()
 		}
 	}
@@ -173,15 +221,16 @@ func (st *Status) blame(s *Snapshot) func(name string, f Finding) Finding {
 			lost[[2]string{a.Service, a.Address}] = at
 		}
 	}
-	return func(name string, f Finding) Finding {
-		at := lost[[2]string{name, f.address}]
+	return func(f Finding) Finding {
+		at := lost[[2]string{f.Service(), f.address}]
+		followsDeath := !at.IsZero() && (f.Since.IsZero() || f.Since.Sub(at).Abs() < deathNoticed)
 		switch {
-		case f.Reason == reasonNoSession:
-			f.cause = routers[f.node]
+		case f.Reason == service.ReasonNoSession:
+			f.cause = cmp.Or(routers[f.node], f.cause)
 		case f.Reason == v1beta1.ReasonAddressConflict:
-			f.cause = f.Reason + " " + f.address
-		case !at.IsZero() && f.Reason != v1beta1.ReasonNoAdvertisement && (f.Since.IsZero() || f.Since.Sub(at).Abs() < deathNoticed):
-			f.cause = causeDeadNodes
+			f.cause = cause{problem.AddressConflict, f.address}
+		case followsDeath && f.Reason != v1beta1.ReasonNoAdvertisement:
+			f.cause = deadNodes
 		}
 		return f
 	}
@@ -189,11 +238,6 @@ func (st *Status) blame(s *Snapshot) func(name string, f Finding) Finding {
 
 // deathNoticed is the time within which speakers report that nobody announces the addresses of a dead node. It includes the difference of clocks.
 const deathNoticed = 2 * time.Minute
-
-const (
-	reasonNoSession    = "NoSession"
-	reasonNotAnnounced = "NotAnnounced"
-)
 
 // lastSessions returns when each node lost its last BGP session.
 func (st *Status) lastSessions() map[string]time.Time {
@@ -204,26 +248,4 @@ func (st *Status) lastSessions() map[string]time.Time {
 		}
 	}
 	return lost
-}
-
-// announced reports whether a node announces an address, and otherwise why not. lastSession is the result of lastSessions. If the controllers
-// only observe, it is enough that a node would announce it.
-func announced(addr string, all []Announcement, lastSession map[string]time.Time, observes bool) (why Finding, ok bool) {
-	f := failure("", reasonNotAnnounced, addr+" is not announced, and no speaker reports why", "")
-	for _, a := range all {
-		switch {
-		case a.Address != addr:
-		case a.Role == v1beta1.RoleNone:
-			f = failure("", a.Reason, addr+" is not announced: "+a.Message, "").since(a.Since)
-		case a.observed() && !observes:
-			f = failure("", "Observing", addr+" is not announced: the speaker of node "+a.Node+" runs with --observe", "")
-		case a.withoutSession() && f.Reason == reasonNoSession && lastSession[a.Node].Before(f.Since): // another node had a session for longer
-		case a.withoutSession():
-			f = failure("", reasonNoSession, addr+" would be announced by BGP from node "+a.Node+", which has no established session", "heraldctl peers").since(lastSession[a.Node])
-			f.node = a.Node
-		default:
-			return Finding{}, true
-		}
-	}
-	return f, false
 }

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/reports"
 )
 
@@ -22,17 +23,17 @@ type Session struct {
 
 func (s Session) Up() bool { return s.State == reports.SessionEstablished }
 
-// cause returns the cause of a finding about the session: its node or its router. It is empty if nothing is wrong.
-func (s Session) cause() string {
+// cause returns the cause of a finding about the session: its node or its router. It is zero if nothing is wrong.
+func (s Session) cause() cause {
 	switch {
 	case s.dead:
-		return causeDeadNodes
+		return deadNodes
 	case !s.Up():
-		return "SessionNotEstablished BGPPeer/" + s.Peer
+		return cause{problem.SessionNotEstablished, s.Peer}
 	case s.bfdDown():
-		return "BFDDown BGPPeer/" + s.Peer
+		return cause{problem.BFDDown, s.Peer}
 	}
-	return ""
+	return cause{}
 }
 
 func (s Session) bfdDown() bool { return s.BFD != "" && s.BFD != "Up" }

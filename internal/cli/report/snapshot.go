@@ -29,6 +29,7 @@ type Snapshot struct {
 
 	Resources config.Resources
 	Source    string // describes where Resources were read
+	ConfigMap string // the name of the ConfigMap, if that is the Source
 	// FromConfigMap means that Resources are documents of a ConfigMap. Herald's CRDs are then optional, and speakers do not report
 	// their status. Documents are the conditions of the ConfigMap's newest version. Resources is the version in force.
 	FromConfigMap bool
@@ -74,9 +75,32 @@ func (s *Snapshot) cluster() controller.Cluster {
 	return controller.Cluster{Namespaces: s.Namespaces, Nodes: s.Nodes, APIServers: s.APIServers, Speakers: s.Speakers, Services: services}
 }
 
+// Input is a part of a Snapshot. Its text is for people.
+type Input string
+
+// The inputs on which answers depend.
+const (
+	InputConfiguration  Input = "the configuration"
+	InputSpeakers       Input = "Speakers"
+	InputAnnouncements  Input = "AnnouncementSlices"
+	InputServices       Input = "Services"
+	InputEndpointSlices Input = "EndpointSlices"
+	InputNodes          Input = "Nodes"
+	InputPods           Input = "Herald's pods"
+	InputDeployment     Input = "the controller's Deployment"
+	InputDaemonSet      Input = "the speakers' DaemonSet"
+	InputLease          Input = "the controllers' Lease"
+	InputServerVersion  Input = "the API server's version"
+	InputRights         Input = "the rights of Herald's programs"
+	InputWorkloads      Input = "workloads of other load balancers"
+	InputAssigners      Input = "pools of network plugins"
+	// Everything cannot be read while the API server does not answer, or rejects the user.
+	Everything Input = "the cluster"
+)
+
 // Unread is a part of a Snapshot that could not be read.
 type Unread struct {
-	What string `json:"what"`
+	What Input  `json:"what"`
 	Why  string `json:"why"`
 	// Since is when it was last read, if it ever was.
 	Since time.Time `json:"since,omitzero"`
@@ -94,13 +118,10 @@ func Complete(all []Unread) bool {
 	return !slices.ContainsFunc(all, func(u Unread) bool { return !u.Optional })
 }
 
-// Everything is the part that cannot be read while the API server does not answer, or rejects the user.
-const Everything = "the cluster"
-
 // Together combines the parts that could not be read for the same reason. It omits missing kinds, which are findings.
 func Together(all []Unread) (out []Unread) {
 	all = slices.DeleteFunc(slices.Clone(all), func(u Unread) bool { return u.NoKind })
-	whats := map[string][]string{} // by cause
+	whats := map[string][]Input{} // by cause
 	for _, u := range all {
 		if u.Cause != "" {
 			whats[u.Cause] = append(whats[u.Cause], u.What)
@@ -111,37 +132,37 @@ func Together(all []Unread) (out []Unread) {
 		case u.Cause == "":
 			out = append(out, u)
 		case same[0] == u.What:
-			u.What = list(same)
+			u.What = Input(list(same))
 			out = append(out, u)
 		}
 	}
 	return out
 }
 
-func (s *Snapshot) unread(what string) bool { return isUnread(s.Unread, what) }
+func (s *Snapshot) unread(what Input) bool { return isUnread(s.Unread, what) }
 
 // NotFound is the Cause of an object that does not exist.
 const NotFound = "not found"
 
 // absent reports whether Herald is not installed: it has neither workloads nor reports.
 func (s *Snapshot) absent() bool {
-	missing := func(what string) bool {
+	missing := func(what Input) bool {
 		return slices.ContainsFunc(s.Unread, func(u Unread) bool { return u.What == what && u.Cause == NotFound })
 	}
-	return len(s.Speakers) == 0 && missing("the controller's Deployment") && missing("the speakers' DaemonSet")
+	return len(s.Speakers) == 0 && missing(InputDeployment) && missing(InputDaemonSet)
 }
 
-func isUnread(all []Unread, what string) bool {
+func isUnread(all []Unread, what Input) bool {
 	return slices.ContainsFunc(all, func(u Unread) bool { return u.What == what })
 }
 
 // unknown returns why a result that depends on these parts is unknown. It is empty if all of them were read.
-func (s *Snapshot) unknown(parts []string) string {
+func (s *Snapshot) unknown(parts []Input) string {
 	i := slices.IndexFunc(parts, s.unread)
 	if i < 0 {
 		return ""
 	}
-	return "unknown, because the " + parts[i] + " could not be read"
+	return "unknown, because the " + string(parts[i]) + " could not be read"
 }
 
 // condition returns the condition of a type, or an empty one.

@@ -15,6 +15,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/outage"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/reports"
 )
 
@@ -37,7 +38,7 @@ type Speaker struct {
 	Observing   bool   `json:"observing,omitempty"`   // it runs with --observe
 	// ServicePath is the status of the condition ServicePathHealthy.
 	ServicePath metav1.ConditionStatus `json:"servicePath,omitempty"`
-	// Problems are the messages of its speakerConditions, by type.
+	// Problems are the messages of the conditions that it has only while something is wrong, by type.
 	Problems map[string]string `json:"problems,omitempty"`
 	// Features says what its steering container does.
 	Features *v1beta1.Features `json:"features,omitempty"`
@@ -50,12 +51,22 @@ type Speaker struct {
 	Established int      `json:"established"`
 	Addresses   int      `json:"addresses"` // that it announces, or would announce without --observe
 
-	fromPod  bool                 // only the state of its pod is known
-	silent   bool                 // its service proxy does not answer
-	since    time.Time            // when its State began, if this is known
-	began    map[string]time.Time // when its conditions got their status
-	reasons  map[string]string    // of its Problems
-	nodeDown bool                 // the kubelet does not report that the Node is ready
+	fromPod   bool      // only the state of its pod is known
+	silent    bool      // its service proxy does not answer
+	since     time.Time // when its State began, if this is known
+	pathSince time.Time // when its ServicePath did
+	measured  []Finding // its Problems, and notes
+	nodeDown  bool      // the kubelet does not report that the Node is ready
+}
+
+func (sp Speaker) object() object { return object{kind: problem.KindSpeaker, name: sp.Node} }
+
+// remedy returns what to do about a problem that the node has measured, or "" if it does not have it.
+func (sp Speaker) remedy(p problem.Problem) string {
+	if i := slices.IndexFunc(sp.measured, func(f Finding) bool { return f.Reason == p.ID }); i >= 0 {
+		return sp.measured[i].Remedy
+	}
+	return ""
 }
 
 // Speakers returns the speakers of all nodes, sorted by node.
@@ -115,7 +126,7 @@ func Speakers(s *Snapshot) []Speaker {
 		}
 	}
 	for _, n := range s.Nodes {
-		if !known[n.Name] && !excluded[n.Name] && !s.unread("Speakers") && !s.unread("Herald's pods") {
+		if !known[n.Name] && !excluded[n.Name] && !s.unread(InputSpeakers) && !s.unread(InputPods) {
 			out = append(out, Speaker{Node: n.Name, State: SpeakerAbsent, Message: "no speaker has run on this node yet", Interfaces: []string{}})
 		}
 	}
@@ -126,15 +137,21 @@ func Speakers(s *Snapshot) []Speaker {
 // speakerOf returns what a speaker reports about itself.
 func speakerOf(sp *v1beta1.Speaker) Speaker {
 	path := condition(sp.Status.Conditions, v1beta1.SpeakerServicePathHealthy)
-	out := Speaker{Node: sp.Name, State: SpeakerReady, Version: sp.Status.Version, Draining: sp.Status.Draining, Observing: sp.Status.Observing,
-		ServicePath: path.Status, silent: path.Reason == v1beta1.ReasonNoAnswer, Features: sp.Status.Features, reasons: map[string]string{},
-		Problems: map[string]string{}, began: map[string]time.Time{path.Type: path.LastTransitionTime.Time}, Interfaces: []string{}, Sessions: len(sp.Status.Sessions)}
+	out := Speaker{
+		Node: sp.Name, State: SpeakerReady, Version: sp.Status.Version, Features: sp.Status.Features,
+		Draining: sp.Status.Draining, Observing: sp.Status.Observing,
+		ServicePath: path.Status, silent: path.Reason == v1beta1.ReasonNoAnswer, pathSince: path.LastTransitionTime.Time,
+		Problems: map[string]string{}, Interfaces: []string{}, Sessions: len(sp.Status.Sessions),
+	}
 	if sp.Status.Connections != nil {
 		out.Connections = *sp.Status.Connections
 	}
-	for _, p := range speakerConditions {
-		if c := condition(sp.Status.Conditions, p.name); c.Status == metav1.ConditionTrue {
-			out.Problems[p.name], out.began[p.name], out.reasons[p.name] = c.Message, c.LastTransitionTime.Time, c.Reason
+	for _, c := range sp.Status.Conditions {
+		if p, reported := problem.InCondition(c); reported {
+			out.measured = append(out.measured, found(p, out.object(), c.Message).since(c.LastTransitionTime.Time))
+			if p.Severity != problem.Note {
+				out.Problems[p.ID] = c.Message
+			}
 		}
 	}
 	for _, i := range sp.Status.Interfaces {

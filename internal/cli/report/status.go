@@ -3,7 +3,8 @@ package report
 import (
 	"fmt"
 	"slices"
-	"strings"
+
+	"heraldlb.io/herald/internal/problem"
 )
 
 // Status is the state of Herald and of the Services that it serves.
@@ -34,7 +35,7 @@ type Services struct {
 	Announced int `json:"announced"` // all of whose addresses are announced; with --observe, would be
 	// Reached are those of them that other nodes have reached as clients would.
 	Reached int `json:"reached"`
-	// Unreachable are those without any announced address.
+	// Unreachable are those that clients reach at none of their addresses.
 	Unreachable int `json:"unreachable"`
 }
 
@@ -50,18 +51,13 @@ func (st Status) Known() bool {
 
 func StatusOf(s *Snapshot) Status {
 	st := state(s)
-	var found []Finding
 	if s.absent() { // everything else follows from this
-		found = []Finding{failure("Namespace/"+s.Namespace, "NotInstalled", "it contains neither controllers nor speakers",
-			"kubectl apply --server-side -f manifests/herald.yaml, or select another namespace with --herald-namespace")}
+		namespace := object{kind: "Namespace", name: s.Namespace}
+		st.Findings = []Finding{found(problem.NotInstalled, namespace, "it contains neither controllers nor speakers")}
 		st.Absent, st.Unread = true, nil
+	} else {
+		st.Findings = keep(findings(s, &st), func(f Finding) bool { return !f.problem.Check.DoctorOnly && !f.isNote() })
 	}
-	for _, r := range rules {
-		if r.status && !st.Absent {
-			found = append(found, r.find(s, &st)...)
-		}
-	}
-	st.Findings = sorted(found)
 	st.Causes = causes(st.Findings, sufferers(s))
 	st.Verdict = verdictOf(&st)
 	return st
@@ -88,7 +84,7 @@ func (st Status) Summary() [][]Cell {
 		return nil
 	}
 	var t Table
-	add := func(name, text string, tone Tone, input string) {
+	add := func(name, text string, tone Tone, input Input) {
 		switch {
 		case isUnread(st.Unread, input):
 			text, tone = "not known", Warn
@@ -108,7 +104,7 @@ func (st Status) Summary() [][]Cell {
 	if c.Ready < c.Desired || c.Ready == 0 {
 		tone = Bad
 	}
-	add("Controllers", controllers, tone, "the controller's Deployment")
+	add("Controllers", controllers, tone, InputDeployment)
 
 	ready, observing := 0, 0
 	for _, sp := range st.Speakers {
@@ -126,7 +122,7 @@ func (st Status) Summary() [][]Cell {
 	if ready < len(st.Speakers) || ready == 0 {
 		tone = Bad
 	}
-	add("Speakers", speakers, tone, "Speakers")
+	add("Speakers", speakers, tone, InputSpeakers)
 
 	addressed, announced := "%d, %d with their addresses", ", %d announced"
 	if c.Observing {
@@ -134,10 +130,10 @@ func (st Status) Summary() [][]Cell {
 	}
 	n, tone := st.Services, Good
 	services, least := fmt.Sprintf(addressed, n.Total, n.Addressed), n.Addressed
-	if !isUnread(st.Unread, "AnnouncementSlices") {
+	if !isUnread(st.Unread, InputAnnouncements) {
 		services, least = services+fmt.Sprintf(announced, n.Announced), min(least, n.Announced)
 	}
-	if least < n.Total {
+	if least < n.Total || n.Unreachable > 0 {
 		tone = Warn
 	}
 	add("Services", services, tone, "")
@@ -157,10 +153,10 @@ func (st Status) Summary() [][]Cell {
 			}
 		}
 		tone = Good // unless a rule has found a problem: a pool may have only the addresses that it needs
-		if slices.ContainsFunc(st.Findings, func(f Finding) bool { return strings.HasPrefix(f.Object, "IPAddressPool/") }) {
+		if slices.ContainsFunc(st.Findings, func(f Finding) bool { return f.object.kind == KindPool }) {
 			tone = Warn
 		}
-		add("Pools", fmt.Sprintf("%d, %d with addresses for new Services", len(st.Pools), free), tone, "the configuration")
+		add("Pools", fmt.Sprintf("%d, %d with addresses for new Services", len(st.Pools), free), tone, InputConfiguration)
 	}
 	return t.Rows
 }

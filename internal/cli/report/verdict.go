@@ -24,24 +24,15 @@ func verdictOf(st *Status) Verdict {
 			return Verdict{Text: capital(u.Cause), Since: u.Since, Tone: Bad}
 		}
 	}
-	total, unannounced := st.Services.Total, isUnread(st.Unread, "AnnouncementSlices")
-	partly := 0 // Services that some clients cannot reach, or not at all addresses
-	impaired := map[string]bool{}
-	for _, c := range st.Causes {
-		for _, name := range c.services {
-			if !impaired[name] && !st.down[name] {
-				partly++
-			}
-			impaired[name] = true
-		}
-	}
+	total, unannounced := st.Services.Total, isUnread(st.Unread, InputAnnouncements)
+	partly := st.partly()
 	v := Verdict{Text: "All " + services(total) + " are reachable", Tone: Good}
 	switch {
 	case st.Absent:
 		return Verdict{Text: "Herald is not installed", Tone: Bad}
 	case st.Controllers.Observing:
 		return Verdict{Text: "Herald only observes: it serves no Services", Tone: Warn}
-	case isUnread(st.Unread, "Services"):
+	case isUnread(st.Unread, InputServices):
 		return Verdict{Text: "It is not known whether Services are reachable", Tone: Warn}
 	case len(st.down) > 0:
 		v = unreachable(st)
@@ -77,12 +68,25 @@ func verdictOf(st *Status) Verdict {
 	return v
 }
 
+// partly counts the Services that some clients cannot reach, or not at all addresses.
+func (st *Status) partly() int {
+	impaired := map[string]bool{}
+	for _, c := range st.Causes {
+		for _, name := range c.services {
+			if c.Severity == SeverityError && !st.down[name] {
+				impaired[name] = true
+			}
+		}
+	}
+	return len(impaired)
+}
+
 // unreachable returns the Verdict if clients cannot reach some Services.
 func unreachable(st *Status) Verdict {
 	v := Verdict{Text: some(len(st.down), st.Services.Total) + " unreachable", Tone: Bad}
 	for _, f := range st.waiting {
 		switch {
-		case !f.down || f.Since.IsZero():
+		case !st.down[f.Service()] || f.Since.IsZero():
 		case v.Since.IsZero():
 			v.Since = f.Since
 		default:
@@ -94,6 +98,9 @@ func unreachable(st *Status) Verdict {
 	}
 	return v
 }
+
+// NeedsAttention reports whether the Verdict says anything else than that all is well.
+func (v Verdict) NeedsAttention() bool { return v.Tone != Good }
 
 // Says returns the Verdict for people.
 func (v Verdict) Says(now time.Time) string {

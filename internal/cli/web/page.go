@@ -113,7 +113,7 @@ func (c *content) addWaiting(all []report.Announcement, search string) {
 		listed[a.Service] = true
 	}
 	for _, f := range c.Status.Findings {
-		if name, is := strings.CutPrefix(f.Object, "Service/"); is && !listed[name] && matches(search, name) {
+		if name := f.Service(); name != "" && !listed[name] && matches(search, name) {
 			c.add(report.Announcement{Service: name, Role: v1beta1.RoleNone, Message: f.Message, Since: f.Since})
 			listed[name] = true
 		}

@@ -56,5 +56,9 @@ func LargeCluster(now time.Time) *report.Snapshot {
 		slice := &s.AnnouncementSlices[(i%nodes+1)%dead]
 		slice.Announcements = append(slice.Announcements, a)
 	}
+	lan := &v1beta1.IPAddressPool{ObjectMeta: metav1.ObjectMeta{Name: "lan"}}
+	lan.Spec.Addresses = []string{"10.20.0.0/16"}
+	lan.Status.Conditions = []metav1.Condition{{Type: "Available", Status: metav1.ConditionTrue}}
+	s.Resources.Pools = append(s.Resources.Pools, lan)
 	return s
 }

@@ -1,0 +1,73 @@
+package problem
+
+import "heraldlb.io/herald/internal/config"
+
+// This file declares the problems of configuration objects.
+
+// kindConfiguration stands for all their kinds.
+const kindConfiguration = "configuration object"
+
+// Rejected are the reasons why a version of an object is not in force.
+var Rejected = declareReasons(Problem{
+	Condition: Condition{kindConfiguration, config.ConditionAccepted}, Check: CheckConfiguration, Severity: Error,
+}, []reason{
+	{config.ReasonInvalidAddresses,
+		"an entry of addresses or exclude is not an address, prefix or range that Services can use", ""},
+	{config.ReasonInvalidSelector, "a label selector has an unknown operator, or values where none are allowed", ""},
+	{config.ReasonInvalidValue, "a number is out of range, a name is invalid, or a list is empty", ""},
+	{config.ReasonConflictingFields, "fields of the object are mutually exclusive", ""},
+	{config.ReasonDuplicateName, "a name is used twice in a Community, or by two documents of a ConfigMap", ""},
+	{config.ReasonOverlap, "another accepted pool already has some of the addresses, and keeps them", ""},
+	{config.ReasonConflict, "an accepted object of the same kind has the same peer address, the same community name, " +
+		"or the same prefix for the same peer with other attributes. It stays in force", ""},
+	{config.ReasonInvalidDocument, "a document of a ConfigMap cannot be read", ""},
+	{config.ReasonPoolInUse, "a pool was removed from the ConfigMap, but Services still hold its addresses", ""},
+	{config.ReasonConfigMapNotFound, "the ConfigMap with the configuration does not exist", ""},
+})
+
+// The reasons that only speakers find, with a BGPPeer.
+const (
+	ReasonSecretNotFound = "SecretNotFound"
+	ReasonSecretInvalid  = "SecretInvalid"
+	ReasonBGPOff         = "BGPOff"
+)
+
+// Unresolved are the reasons why a part of an object waits for something else. The rest is in force.
+var Unresolved = declareReasons(Problem{
+	Condition: Condition{kindConfiguration, config.ConditionResolvedRefs}, Check: CheckConfiguration, Severity: Warning,
+}, []reason{
+	{config.ReasonPoolNotFound, "no accepted pool has this name, or matching labels", ""},
+	{config.ReasonPeerNotFound, "no accepted BGPPeer has this name", ""},
+	{config.ReasonBFDProfileNotFound, "no accepted profile has this name. The session runs without BFD", ""},
+	{config.ReasonCommunityNotFound, "no accepted Community defines this name. It is omitted", ""},
+	{config.ReasonAggregateBeyondPool,
+		"the aggregate contains addresses outside the pool. Its addresses are announced individually", ""},
+	{config.ReasonNodeValueInvalid,
+		"a Node does not have the annotation or label for a BGPPeer, or its value is not an address or AS number", ""},
+	{ReasonSecretNotFound, "the Secret with a BGPPeer's password is missing", ""},
+	{ReasonSecretInvalid, "the Secret with a BGPPeer's password contains no valid password", ""},
+	{ReasonBGPOff, "the speakers run with --bgp=false, so no BGPPeer has a session", ""},
+})
+
+// PoolUnavailable are the reasons why an accepted pool has no address for a new Service.
+var PoolUnavailable = declareReasons(Problem{
+	Condition: Condition{config.KindIPAddressPool, "Available"}, Check: CheckPools, Severity: Warning,
+}, []reason{
+	{"PoolExhausted", "all addresses are in use", "add addresses to spec.addresses, or create another pool"},
+	{"PoolDraining", "the pool is draining", "delete the pool when no Service has its addresses, or set spec.drain: false"},
+	{"PrefixUnknown", "the pool has the prefix of the nodes, and no node has reported one", checkPrefixes},
+})
+
+// The problems of pools that only heraldctl finds.
+var (
+	PoolNotConsidered = declare(Problem{
+		ID: "Unknown", Check: CheckPools, Severity: Warning,
+		Meaning: "the controller has not processed the pool yet",
+		Remedy:  "check that a controller is ready and has its permissions: heraldctl doctor",
+	})
+	AddressUsed = declare(Problem{
+		ID: "AddressUsed", Check: CheckPools, Severity: Warning,
+		Meaning: "an address of the pool is not assigned, because a host outside the cluster uses it",
+		Remedy:  "add it to spec.exclude of the pool, or change the address of that host and restart the controllers",
+	})
+)

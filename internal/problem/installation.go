@@ -1,0 +1,106 @@
+package problem
+
+import (
+	corev1 "k8s.io/api/core/v1"
+
+	"heraldlb.io/herald/internal/service"
+)
+
+// This file declares the problems of Herald's installation and of the cluster around it.
+
+const install = "kubectl apply --server-side -f manifests/herald.yaml"
+
+// The problems of the installation.
+var (
+	UnsupportedKubernetes = declare(Problem{
+		ID: "UnsupportedKubernetes", Check: CheckKubernetes, Severity: Error,
+		Meaning: "Kubernetes lacks APIs that Herald uses",
+		Remedy:  "upgrade the cluster",
+	})
+	KindNotInstalled = declare(Problem{
+		ID: "NotInstalled", Check: CheckCRDs, Severity: Error,
+		Meaning: "the API server does not serve Herald's kinds",
+		Remedy:  install,
+	})
+	NotInstalled = declare(Problem{
+		ID: "NotInstalled", Check: CheckControllers, Severity: Error,
+		Meaning: "the namespace contains neither controllers nor speakers",
+		Remedy:  install + ", or select another namespace with --herald-namespace",
+	})
+	NotAllowed = declare(Problem{
+		ID: "NotAllowed", Check: CheckPermissions, Severity: Error,
+		Meaning: "a service account of Herald lacks permissions",
+		Remedy:  "apply Herald's manifest again: its ClusterRole or binding was changed or removed",
+	})
+	PodNotReady = declare(Problem{
+		ID: "PodNotReady", Check: CheckPods, Severity: Error,
+		Meaning: "a pod of Herald is not ready",
+		Remedy:  "kubectl -n NAMESPACE logs NAME",
+	})
+	SpeakersNotReady = declare(Problem{
+		ID: "SpeakersNotReady", Check: CheckPods, Severity: Error,
+		Meaning: "the speakers' DaemonSet has fewer ready pods than nodes",
+		Remedy:  "kubectl -n NAMESPACE get pods -l app.kubernetes.io/component=speaker -o wide",
+	})
+	SpeakerSkew = declare(Problem{
+		ID: "VersionSkew", Check: CheckVersions, Severity: Warning,
+		Meaning: "speakers have different versions",
+		Remedy:  "finish the rollout: kubectl -n NAMESPACE rollout status ds/NAME",
+	})
+	ImageSkew = declare(Problem{
+		ID: "VersionSkew", Check: CheckVersions, Severity: Warning,
+		Meaning: "the images of controller and speaker have different tags",
+		Remedy:  "apply the manifest of one release",
+	})
+	Observing = declare(Problem{
+		ID: service.ReasonObserving, Check: CheckActive, Severity: Warning,
+		Meaning: "controllers or speakers run with --observe: they assign and announce nothing",
+		Remedy:  "compare with heraldctl observe; to activate Herald, apply its manifest without --observe",
+	})
+)
+
+// The problems of the controllers.
+var (
+	NoControllerReady = declare(Problem{
+		ID: "NoControllerReady", Check: CheckControllers, Severity: Error,
+		Meaning: "no controller is ready: new Services wait for addresses, and existing ones keep theirs",
+		Remedy:  "kubectl -n NAMESPACE describe deployment NAME",
+	})
+	ControllerNotReady = declare(Problem{
+		ID: "ControllerNotReady", Check: CheckControllers, Severity: Warning,
+		Meaning: "some controllers are not ready",
+		Remedy:  "kubectl -n NAMESPACE get pods -l app.kubernetes.io/component=controller",
+	})
+	NoLeader = declare(Problem{
+		ID: "NoLeader", Check: CheckControllers, Severity: Error,
+		Meaning: "no controller is leading",
+		Remedy:  "kubectl -n NAMESPACE logs deploy/NAME",
+	})
+	ClockSkew = declare(Problem{
+		ID: "ClockSkew", Check: CheckControllers, Severity: Warning,
+		Meaning: "the clocks of the leading controller and the API server differ",
+		Remedy:  "synchronize the clocks of all machines, for example with NTP",
+	})
+)
+
+const separateClasses = "let only one of them serve Services without a class: run Herald's controller with --lb-class=" +
+	service.Class + ", or configure a class for the other one"
+
+// The problems of the cluster.
+var (
+	OtherLoadBalancer = declare(Problem{
+		ID: "OtherLoadBalancer", Check: CheckOthers, Severity: Warning,
+		Meaning: "another program may also serve Services without a loadBalancerClass",
+		Remedy:  separateClasses,
+	})
+	AddressOfAnother = declare(Problem{
+		ID: "AddressOfAnother", Check: CheckOthers, Severity: Error,
+		Meaning: "another program has assigned the address of a Service without a loadBalancerClass",
+		Remedy:  separateClasses,
+	})
+	EveryNodeExcluded = declare(Problem{
+		ID: "EveryNodeExcluded", Check: CheckEligible, Severity: Error,
+		Meaning: "every node has the label " + corev1.LabelNodeExcludeBalancers + ", so no node may announce addresses",
+		Remedy:  "kubectl label node NODE " + corev1.LabelNodeExcludeBalancers + "-",
+	})
+)

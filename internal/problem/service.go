@@ -1,0 +1,132 @@
+package problem
+
+import (
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/service"
+)
+
+// This file declares the problems of Services.
+
+// KindService is the kind of object that has these conditions.
+const KindService = "Service"
+
+const (
+	listPools     = ": heraldctl pools"
+	checkPrefixes = "check the IPv6 addresses of the nodes, and spec.prefixWithin of the pool: kubectl get speakers -o yaml"
+)
+
+// Unassigned are the reasons why a Service lacks an address.
+var Unassigned = declareReasons(Problem{
+	Condition: Condition{KindService, service.ConditionAllocated},
+	Check:     CheckRequests, Severity: Error, Affects: TheService,
+}, []reason{
+	{"NoPools", "no pool is accepted",
+		"create an IPAddressPool, or fix one that is not accepted" + listPools},
+	{"NoEligiblePool", "pools have addresses of the IP family, but the Service must request them by name, or is not selected",
+		"request a pool with the annotation " + service.AnnotationAddressPool +
+			", or change serviceAllocation or autoAssign of a pool"},
+	{"FamilyUnavailable", "no pool has addresses of a required IP family",
+		"add addresses of this family to a pool, or change spec.ipFamilies of the Service"},
+	{"PrefixUnknown", "a pool has the prefix of the nodes, and no node has reported one", checkPrefixes},
+	{"PoolExhausted", "all addresses of the suitable pools are in use",
+		"add addresses to a pool, or delete unused Services" + listPools},
+	{"QuotaExceeded", "the namespace has reached the quota of the pools",
+		"raise spec.namespaceQuota of the pool, or delete Services of this namespace"},
+	{"PoolDraining", "the suitable pools are draining",
+		"set spec.drain: false on the pool, or add another pool"},
+	{"PoolNotFound", "the requested pool does not exist",
+		"create the pool, or request another one with the annotation " + service.AnnotationAddressPool},
+	{"PoolNotAccepted", "the requested pool is not accepted",
+		"check why the pool is not accepted" + listPools},
+	{"PoolNotAllowed", "the requested pool does not select the Service",
+		"request another pool, or change the serviceAllocation of this one"},
+	{"AddressOutsidePool", "the requested address is in no pool, or not in the requested one",
+		"request an address of a pool" + listPools},
+	{"AddressInUse", "another Service holds the requested address",
+		"request another address, or find its current holder: heraldctl announcements --ip ADDRESS"},
+	{"AddressUsed", "the requested address is used outside Herald",
+		"request another address, or change the address of its current user"},
+	{"SharingConflict", "a Service with the same key holds the address, but another condition prevents sharing. " +
+		"A Service that causes this by a change keeps the address until another one is free",
+		"change what the message names in one of the two Services, or request another address for it"},
+	{"ServedByOther", "another client wrote addresses to the status of the Service, so Herald ignores it",
+		"stop the load balancer that serves it, which heraldctl doctor finds. " +
+			"On k3s, start each server with --disable=servicelb. Otherwise, clear its address: " +
+			`kubectl -n NAMESPACE patch service NAME --subresource=status --type=merge -p '{"status":{"loadBalancer":null}}'`},
+	{"NamespaceUnknown", "pools select namespaces by labels, and the controller has not read this namespace yet", ""},
+	{string(service.InvalidAddress), "a requested address is invalid", ""},
+	{string(service.TooManyAddresses), "the Service requests more than one address of an IP family", ""},
+	{string(service.ConflictingAddresses), "two requests name different addresses", ""},
+	{string(service.FamilyMismatch), "a requested address is not of an IP family of the Service", ""},
+	{string(service.InvalidPool), "the name of the requested pool is invalid", ""},
+	{string(service.InvalidNamespace), "a namespace that may share the address has an invalid name", ""},
+})
+
+// Unannounced are the reasons why no node announces an address.
+var Unannounced = declareReasons(Problem{
+	Condition: Condition{KindService, service.ConditionAnnounced},
+	Check:     CheckReachability, Severity: Error, Affects: TheService,
+}, []reason{
+	{v1beta1.ReasonNoAdvertisement,
+		"no accepted advertisement selects the address's pool and the Service, or the address is in no pool",
+		"create an L2Advertisement or BGPAdvertisement for it, or change one"},
+	{v1beta1.ReasonNoEndpoints, "the Service has no ready endpoint",
+		"check why the pods are not ready: kubectl -n NAMESPACE get pods"},
+	{v1beta1.ReasonNoEligibleNode, "no node can announce the address, or none that serves all Services that share it",
+		"make one of the nodes eligible"},
+	{v1beta1.ReasonAddressConflict, "a host outside the cluster used the address first", AddressConflict.Remedy},
+	{service.ReasonNoSession, "no node that could announce the address has an established BGP session",
+		"check why no session is established: heraldctl peers"},
+	{service.ReasonObserving, "the speakers run with --observe", Observing.Remedy},
+})
+
+// onlyClientsAdmitted is the remedy of a false alarm.
+const onlyClientsAdmitted = "If a NetworkPolicy admits clients but no nodes, annotate the Service with " +
+	service.AnnotationTry + "=false"
+
+// Unreached are the reasons why clients do not reach an address that is announced.
+var Unreached = declareReasons(Problem{
+	Condition: Condition{KindService, service.ConditionReachable},
+	Check:     CheckReachability, Severity: Error, Affects: TheService,
+}, []reason{
+	{string(v1beta1.ResultPartly), "only some nodes reach the address, or only some connections are answered",
+		"check the pods' network between nodes (the network plugin's tunnel, firewalls), and the NetworkPolicies of the pods. " +
+			onlyClientsAdmitted},
+	{string(v1beta1.ResultNoAnswer), "no connection is answered",
+		"check the service proxy of the node that announces the address, and firewalls. " + onlyClientsAdmitted},
+	{string(v1beta1.ResultRefused), "all ports of the Service refuse connections",
+		"check targetPort of the Service, and that its pods listen there. If they are not meant to, annotate it with " +
+			service.AnnotationTry + "=false"},
+	{string(v1beta1.ResultNotFound), "nobody answers ARP or NDP requests for the address", ""},
+	{service.ReasonNoClients, "its loadBalancerSourceRanges admit no client on a network",
+		"correct spec.loadBalancerSourceRanges of the Service"},
+})
+
+// EgressUnused are the reasons why pods do not connect to the outside with the addresses of their Service.
+var EgressUnused = declareReasons(Problem{
+	Condition: Condition{KindService, service.ConditionEgress}, Check: CheckEgress, Severity: Warning,
+}, []reason{
+	{service.ReasonEgressIncomplete, "some pods do not use the Service's addresses for connections out of the cluster",
+		"correct what the message says of these nodes, which need a steering container that works, " +
+			"or annotate the Service with " + service.AnnotationEgress + "=" + string(v1beta1.EgressNone)},
+	{string(service.ReasonEgressInvalid), "the annotation " + service.AnnotationEgress + " is invalid", ""},
+})
+
+// The problems of Services that only heraldctl finds.
+var (
+	NotConsidered = declare(Problem{
+		ID: "NotConsidered", Check: CheckRequests, Severity: Error, Affects: TheService,
+		Meaning: "no controller has processed the Service yet",
+		Remedy: "check that a controller is ready, serves its class and has its permissions (heraldctl doctor), " +
+			"and whether the API server refuses its writes (heraldctl events --for service/NAMESPACE/NAME)",
+	})
+	AnnotationIgnored = declare(Problem{
+		ID: "AnnotationIgnored", Check: CheckRequests, Severity: Warning,
+		Meaning: "an annotation has no effect, because its name is unknown or belongs to another load balancer",
+	})
+	NotAnnounced = declare(Problem{
+		ID: "NotAnnounced", Check: CheckReachability, Severity: Error, Affects: TheService,
+		Meaning: "no speaker that runs reports the address",
+		Remedy:  "check that the speakers are running: heraldctl speakers",
+	})
+)
