@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,6 +12,7 @@ import (
 	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/service"
+	"heraldlb.io/herald/internal/text"
 )
 
 // Reasons of events.
@@ -79,7 +79,7 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 		all = append(all, event{true, eventAllocationFailed, c.Message, nil, c.Reason})
 	}
 	for _, ignored := range service.Ignored(e.svc) {
-		if had := service.Condition(e.svc); want.Allocated != nil && (had == nil || !strings.Contains(had.Message, ignored.Why)) {
+		if want.Allocated != nil && !slices.Contains(service.AllocationOf(e.svc).Ignored, ignored.Name) {
 			all = append(all, event{true, eventAnnotationIgnored, ignored.String(), nil, ""})
 		}
 	}
@@ -115,25 +115,12 @@ func released(addr netip.Addr, now []netip.Addr) string {
 	return fmt.Sprintf("%v is released: the Service no longer requests it", addr)
 }
 
-// condition returns the desired service.ConditionAllocated. service.Given reads from it which addresses Herald assigned.
+// condition returns the desired service.ConditionAllocated.
 func condition(e *serviceState) *metav1.Condition {
 	c := &metav1.Condition{Type: service.ConditionAllocated}
 	c.Status, c.Reason = verdict(e)
-	var details []string
-	for _, ignored := range service.Ignored(e.svc) {
-		details = append(details, ignored.String())
-	}
-	if e.refusal != nil {
-		details = append([]string{e.refusal.Message}, details...)
-	}
-	if c.Status == metav1.ConditionTrue {
-		c.Message = strings.Join(append([]string{service.Holds + spell(e.leases)}, details...), "; ")
-		return c
-	}
-	c.Message = sentence(strings.Join(details, "; "))
-	if len(e.leases) > 0 {
-		c.Message += service.Keeps + spell(e.leases)
-	}
+	allocated := c.Status == metav1.ConditionTrue
+	c.Message = service.AllocationMessage(allocated, heldOf(e.leases), e.refusal, service.Ignored(e.svc))
 	return c
 }
 
@@ -157,25 +144,13 @@ func (e *serviceState) lacksFamily() bool {
 }
 
 // spell formats leases as "192.0.2.1 and 2001:db8::1 from pool lan".
-func spell(leases []ipam.Lease) string {
-	var b strings.Builder
-	for i, l := range leases {
-		if i > 0 {
-			b.WriteString(" and ")
-		}
-		b.WriteString(l.Addr.String())
-		if i == len(leases)-1 || leases[i+1].Pool != l.Pool {
-			b.WriteString(" from pool " + l.Pool)
-		}
+func spell(leases []ipam.Lease) string { return service.FormatAddresses(heldOf(leases)) }
+
+func heldOf(leases []ipam.Lease) (all []service.Held) {
+	for _, l := range leases {
+		all = append(all, service.Held{Addr: l.Addr, Pool: l.Pool, Given: true})
 	}
-	return b.String()
+	return all
 }
 
-// sentence capitalizes a clause, unless it begins with the name of a field or an annotation.
-func sentence(clause string) string {
-	first, _, _ := strings.Cut(clause, " ")
-	if clause == "" || strings.ContainsAny(first, "./") {
-		return clause
-	}
-	return strings.ToUpper(clause[:1]) + clause[1:]
-}
+func sentence(clause string) string { return text.Sentence(clause) }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -106,28 +105,19 @@ func (b *state) replaceWithForeign(e *serviceState, theirs service.Held) {
 	b.alloc.Seat(service.Request{Key: e.key, Created: e.req.Created, Sharing: e.req.Sharing, Held: []service.Held{theirs}})
 }
 
-// inPlace is part of the message of service.ConditionAllocated if another client replaced Herald's addresses. Later versions of the
-// controller read it, so it must never change.
-const inPlace = " in place of Herald's"
-
 // wasServed reports whether Herald has assigned addresses to a Service, even if another client has replaced them since.
 func wasServed(svc *corev1.Service) bool {
-	c := service.Condition(svc)
-	return len(service.Given(svc)) > 0 || c != nil && c.Reason == reasonServedByOther && strings.Contains(c.Message, inPlace)
+	return len(service.Given(svc)) > 0 || service.AllocationOf(svc).Replaced
 }
 
 // servedByOther returns the refusal for a Service whose addresses another client wrote.
 func (b *state) servedByOther(e *serviceState) *service.Refusal {
-	who, remedy := writerOf(e.svc), fmt.Sprintf("stop the other load balancer and clear status.loadBalancer: "+
+	remedy := fmt.Sprintf("stop the other load balancer and clear status.loadBalancer: "+
 		`kubectl -n %s patch service %s --subresource=status --type=merge -p '{"status":{"loadBalancer":null}}'`, e.key.Namespace, e.key.Name)
 	if service.FromServiceLB(e.svc) && len(b.k3sServers) > 0 {
 		remedy = "start each server of k3s with --disable=servicelb"
 	}
-	if wasServed(e.svc) {
-		who += inPlace
-	}
-	return &service.Refusal{Reason: reasonServedByOther, Message: fmt.Sprintf("%s in status.loadBalancer was written by %s, so Herald ignores the Service: to let Herald serve it, %s",
-		strings.Join(e.foreign, " and "), who, remedy)}
+	return service.RefuseServedByOther(e.foreign, writerOf(e.svc), wasServed(e.svc), remedy)
 }
 
 // writerOf returns the name of the client that wrote the addresses in a Service's status.

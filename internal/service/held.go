@@ -42,45 +42,12 @@ func GivenTo(svc *corev1.Service) []Held {
 // Given returns the addresses that Herald assigned, even if the status no longer contains them.
 func Given(svc *corev1.Service) []Held {
 	if c := Condition(svc); c != nil && c.Message != "" {
-		return inMessage(c.Message)
+		return AllocationOf(svc).Addresses
 	}
 	if who := IngressManager(svc); who != "" && who != FieldManager {
 		return nil
 	}
 	return inAnnotations(svc)
-}
-
-// Texts before the addresses in the message of ConditionAllocated. A refusal follows the addresses after Holds, and precedes
-// Keeps. They must never change: after an upgrade, speakers and controllers read messages of the earlier release.
-const (
-	Holds = "Holds "
-	Keeps = "; keeps "
-)
-
-// inMessage returns the addresses in a message of ConditionAllocated, for example "Holds 192.0.2.1 and 2001:db8::1 from pool
-// lan".
-func inMessage(message string) (all []Held) {
-	list, holds := strings.CutPrefix(message, Holds)
-	if holds {
-		list, _, _ = strings.Cut(list, ";")
-	} else if i := strings.LastIndex(message, Keeps); i >= 0 {
-		list = message[i+len(Keeps):]
-	} else {
-		return nil
-	}
-	from := 0 // the first address whose pool is still unknown
-	for one := range strings.SplitSeq(list, " and ") {
-		text, pool, last := strings.Cut(one, " from pool ")
-		a, err := netip.ParseAddr(text)
-		if err != nil || strings.Contains(pool, " ") {
-			return nil // the message quotes a user's text
-		}
-		all = append(all, Held{Addr: a, Given: true})
-		for ; last && from < len(all); from++ {
-			all[from].Pool = pool
-		}
-	}
-	return all
 }
 
 // inAnnotations returns the addresses that Herald assigned according to the annotations. If they contain no list of addresses,

@@ -35,6 +35,7 @@ const mostIgnored = 5
 
 // IgnoredAnnotation is a request of a Service that has no effect.
 type IgnoredAnnotation struct {
+	Name   string
 	Why    string // names the annotation
 	Remedy string
 }
@@ -47,9 +48,9 @@ func Ignored(svc *corev1.Service) (out []IgnoredAnnotation) {
 		word, ours := strings.CutPrefix(name, prefix)
 		switch instead, other := others[name]; {
 		case ours && !slices.Contains(known, name):
-			out = append(out, IgnoredAnnotation{"Herald has no annotation " + name + " for Services", insteadOf(word)})
+			out = append(out, IgnoredAnnotation{name, beforeUnknown + name + afterUnknown, insteadOf(word)})
 		case other && svc.Annotations[instead] == "" && svc.Spec.LoadBalancerIP == "":
-			out = append(out, IgnoredAnnotation{name + " is a request to another load balancer", "use " + instead})
+			out = append(out, IgnoredAnnotation{name, name + afterForeign, "use " + instead})
 		}
 	}
 	slices.SortFunc(out, func(x, y IgnoredAnnotation) int { return strings.Compare(x.Why, y.Why) })

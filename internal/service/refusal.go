@@ -19,6 +19,8 @@ const (
 	InvalidPool Reason = "InvalidPool"
 	// InvalidNamespace means that a namespace to share with has an invalid name.
 	InvalidNamespace Reason = "InvalidNamespace"
+	// ServedByOther means that another client wrote the addresses in the Service's status.
+	ServedByOther Reason = "ServedByOther"
 )
 
 // Refusal is the reason why a Service does not get everything that it requests.

@@ -31,3 +31,12 @@ func Cut(s string, most int) string {
 	const more = "..."
 	return strings.ToValidUTF8(s[:most-len(more)], "") + more
 }
+
+// Sentence capitalizes a clause, unless it begins with the name of a field or an annotation.
+func Sentence(clause string) string {
+	first, _, _ := strings.Cut(clause, " ")
+	if clause == "" || strings.ContainsAny(first, "./") {
+		return clause
+	}
+	return strings.ToUpper(clause[:1]) + clause[1:]
+}
