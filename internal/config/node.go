@@ -57,6 +57,11 @@ next:
 	return chosen, problems
 }
 
+// NamesNode reports whether a reason is one of PeersOn, whose messages name the node.
+func NamesNode(reason string) bool {
+	return reason == ReasonNodeValueInvalid || reason == ReasonConflict
+}
+
 // on sets the fields that depend on the node. If the Node lacks a value, it returns an error, and the field that refers to the
 // value.
 func (p BGPPeer) on(n Node) (filled BGPPeer, field string, err error) {

@@ -347,7 +347,7 @@ func (s *speakers) peerProblems() map[queueKey][]config.Problem {
 	}
 	out := map[queueKey][]config.Problem{}
 	for _, p := range slices.SortedFunc(maps.Keys(nodes), func(x, y config.Problem) int { return strings.Compare(x.Reason+x.Message, y.Reason+y.Message) }) {
-		if !strings.Contains(p.Message, "node "+nodes[p][0]+":") { // else the message names the node
+		if !config.NamesNode(p.Reason) {
 			p.Message = reports.Nodes(nodes[p]) + ": " + p.Message
 		}
 		s := configKey(p.Kind, p.Name)
