@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	eventsv1 "k8s.io/api/events/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"heraldlb.io/herald/internal/metrics"
 )
@@ -88,7 +90,7 @@ func (e *Events) Record(ev Event) {
 	out := &eventsv1.Event{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: namespace,
-			Name:      fmt.Sprintf("%s.%x", ev.Regarding.Name, now.UnixNano()),
+			Name:      eventName(ev.Regarding.Name, now),
 		},
 		EventTime:           metav1.NewMicroTime(now),
 		ReportingController: e.controller,
@@ -104,6 +106,13 @@ func (e *Events) Record(ev Event) {
 	default:
 		e.total.WithLabelValues("dropped").Inc()
 	}
+}
+
+// eventName returns the name of an event: as much of its object's name as fits, and the time.
+func eventName(object string, now time.Time) string {
+	suffix := fmt.Sprintf(".%x", now.UnixNano())
+	object = object[:min(len(object), validation.DNS1123SubdomainMaxLength-len(suffix))]
+	return strings.TrimRight(object, ".-") + suffix // a label must end with a letter or a digit
 }
 
 // Run writes events until ctx is done, and the remaining ones until eventFlush has passed.

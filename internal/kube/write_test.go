@@ -6,12 +6,14 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/cache"
 
 	"heraldlb.io/herald/internal/kube"
@@ -90,6 +92,26 @@ func TestEventOfClusterScopedObjectIsInNamespaceDefault(t *testing.T) {
 	events.Run(ended)
 	if got := api.Events("lan"); len(got) != 1 || got[0].Namespace != "default" {
 		t.Errorf("events %v", got)
+	}
+}
+
+func TestEventOfObjectWithLongestNameHasValidName(t *testing.T) {
+	api := kubetest.New(t)
+	events := kube.NewEvents(api.Client(), "controller", log.NewNopLogger(), prometheus.NewRegistry())
+	names := []string{strings.Repeat("a", 253), strings.Repeat("b.", 126) + "b", "c" + strings.Repeat("-", 251) + "c"}
+	for _, name := range names {
+		events.Record(kube.Event{Regarding: corev1.ObjectReference{Kind: "IPAddressPool", Name: name}})
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { events.Run(ctx) })
+	defer running.Wait()
+	defer stop()
+	for _, name := range names {
+		kubetest.Eventually(t, "the event is written", func() bool { return len(api.Events(name)) == 1 })
+		if faults := validation.IsDNS1123Subdomain(api.Events(name)[0].Name); len(faults) > 0 {
+			t.Errorf("the event about %s: %v", name, faults)
+		}
 	}
 }
 
