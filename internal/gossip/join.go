@@ -60,7 +60,7 @@ type joiner struct {
 	unreachable map[string]bool // absent peers whose failure was logged
 	rounds      int             // number of join rounds started
 	readyRound  int             // the first round whose end makes this member ready
-	began       time.Time       // start of the first join round; used by run only
+	began       time.Time       // start of the first join round; set once, before it
 	rechecked   time.Time       // when recheck last took effect
 }
 
@@ -248,12 +248,13 @@ func (j *joiner) join(peers []Peer) {
 }
 
 // recordFailure counts a failed connection. It logs the first one until the peer has joined, and none if the peer is
-// away.
+// away or is probably starting too.
 func (j *joiner) recordFailure(p Peer, err error) {
 	j.metrics.joinFailures.Inc()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.absences.of(p.Node) != nil || j.unreachable[p.Node] {
+	startsToo := j.refused[p.Node] && time.Since(j.began) < startPatience
+	if startsToo || j.absences.of(p.Node) != nil || j.unreachable[p.Node] {
 		return
 	}
 	j.unreachable[p.Node] = true

@@ -27,6 +27,10 @@ const (
 	// openInterval is the time between two attempts to read a missing secret or to bind an address.
 	openInterval = time.Second
 
+	// startPatience is how long a member that starts does not log that the secret or the speakers of other nodes are
+	// missing. After an installation, all of them start at once, and the controller must create the secret first.
+	startPatience = 30 * time.Second
+
 	// leaveTimeout is how long a member that leaves waits until the others are notified.
 	leaveTimeout = 500 * time.Millisecond
 )
@@ -241,13 +245,15 @@ func (r *Ring) Run(ctx context.Context) {
 // open starts memberlist and retries until that succeeds. It returns nil if ctx is done before.
 func (r *Ring) open(ctx context.Context) *memberlist.Memberlist {
 	var last string
+	started := time.Now()
 	for {
 		ml, err := r.create()
 		if err == nil {
 			level.Info(r.logger).Log("msg", "gossip is listening", "addr", ml.LocalNode().Address(), "label", r.cfg.Label)
 			return ml
 		}
-		if err.Error() != last {
+		expected := errors.As(err, &missingSecret{}) && time.Since(started) < startPatience
+		if !expected && err.Error() != last {
 			last = err.Error()
 			level.Error(r.logger).Log("msg", "cannot join gossip; retrying every "+openInterval.String(), "err", err)
 		}

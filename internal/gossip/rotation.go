@@ -105,13 +105,16 @@ func (k *keychain) install() error {
 	return nil
 }
 
+// missingSecret is an error of Config.Secret.
+type missingSecret struct{ error }
+
 // readKeys reads the secret and derives the keys.
 func readKeys(secret func() ([]byte, error)) (keys [][]byte, err error) {
 	b, err := secret()
-	if err == nil {
-		keys, err = deriveKeys(b)
-	}
 	if err != nil {
+		return nil, fmt.Errorf("gossip key: %w", missingSecret{err})
+	}
+	if keys, err = deriveKeys(b); err != nil {
 		return nil, fmt.Errorf("gossip key: %w", err)
 	}
 	return keys, nil
