@@ -81,28 +81,6 @@ func printList[T any](a *app, all []T, name func(T) string, table func(w io.Writ
 	})
 }
 
-// namespaced makes a command accept --all-namespaces. With --namespace, its result is about one namespace: see inNamespace.
-func (a *app) namespaced(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVarP(&a.everywhere, "all-namespaces", "A", false, "all namespaces: the default, unless -n selects one")
-	return cmd
-}
-
-// selected returns the namespace that the user has selected with --namespace, or an empty text for all. That of the context does not count.
-func (a *app) selected() string {
-	if a.everywhere {
-		return ""
-	}
-	return a.overrides.Context.Namespace
-}
-
-// inNamespace returns the selected part of the cluster.
-func (a *app) inNamespace(s *report.Snapshot) *report.Snapshot {
-	if namespace := a.selected(); namespace != "" {
-		return s.In(namespace)
-	}
-	return s
-}
-
 func (a *app) pools() *cobra.Command {
 	return a.list("pools", "List the pools and their usage", "heraldctl pools -o yaml", want{needed: []part{configuration}},
 		func(s *report.Snapshot) error {
@@ -120,12 +98,16 @@ func (a *app) events() *cobra.Command {
 	printed := map[report.Event]bool{} // with --watch
 	cmd := a.namespaced(a.list("events", "List Herald's events, newest last", "heraldctl events --for service/default/web", want{needed: []part{events}, useful: []part{services}},
 		func(s *report.Snapshot) error {
-			if i := slices.IndexFunc(s.Unread, func(u report.Unread) bool { return u.What == services.name }); i >= 0 {
-				if _, err := netip.ParseAddr(about); err == nil {
-					return fmt.Errorf("find the Services with %s: %s", about, s.Unread[i].Why)
-				}
+			_, err := netip.ParseAddr(about)
+			isAddress := err == nil
+			i := slices.IndexFunc(s.Unread, func(u report.Unread) bool { return u.What == services.name })
+			if isAddress && i >= 0 {
+				return fmt.Errorf("find the Services with %s: %s", about, s.Unread[i].Why)
 			}
-			all := slices.DeleteFunc(report.Events(a.inNamespace(s), about, warnings), func(e report.Event) bool { return printed[e] })
+			if about == "" || isAddress { // the name of an object includes its namespace
+				s = a.inNamespace(s)
+			}
+			all := slices.DeleteFunc(report.Events(s, about, warnings), func(e report.Event) bool { return printed[e] })
 			if len(printed) > 0 && len(all) == 0 {
 				return nil
 			}

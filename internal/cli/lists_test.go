@@ -3,11 +3,15 @@ package cli
 import (
 	"bytes"
 	"context"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/kube/kubetest"
@@ -24,6 +28,7 @@ func TestNamespaceSelectsWhatIsListed(t *testing.T) {
 		{"announcements -n shop --service default/web", "default/web", "shop/"},
 		{"events -n shop", "shop/back", "default/"},
 		{"events -n shop --for 192.0.2.100", "No events found", "default/"},
+		{"events -n default --for shop/back", "shop/back", "default/"},
 		{"observe -n shop", "shop/", "default/"},
 		{"status -n shop", "of 2 Services", "default/"},
 		{"status -n shpo", "There are no Services of type LoadBalancer (only namespace shpo)", "default/"},
@@ -32,6 +37,41 @@ func TestNamespaceSelectsWhatIsListed(t *testing.T) {
 		if got := run(t, api, strings.Fields(c.args)...); !strings.Contains(got.out, c.want) || strings.Contains(got.out, c.not) {
 			t.Errorf("%s: want %q and not %q:\n%s%s", c.args, c.want, c.not, got.out, got.err)
 		}
+	}
+}
+
+func TestHeraldsOwnNamespaceSelectsAll(t *testing.T) {
+	for _, own := range []string{"herald-system", "lb"} {
+		api := clusterOf(t, func(obj *unstructured.Unstructured) {
+			if obj.GetNamespace() == "herald-system" {
+				obj.SetNamespace(own)
+			}
+		})
+		svc := &corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP}}
+		svc.Namespace, svc.Name = own, "metrics"
+		api.Create("services", svc)
+		for _, command := range []string{"status", "observe", "announcements", "events"} {
+			got, want := run(t, api, command, "-n", own), run(t, api, command, "--herald-namespace", own)
+			if got.code != want.code || got.out != want.out {
+				t.Errorf("%s -n %s: %+v, want %+v", command, own, got, want)
+			}
+			if !strings.HasPrefix(got.err, "showing all namespaces") || strings.Count(got.err, "\n") != 1 {
+				t.Errorf("%s -n %s: the note is %q", command, own, got.err)
+			}
+		}
+
+		api.EditService(own, "metrics", func(svc *corev1.Service) { svc.Spec.Type = corev1.ServiceTypeLoadBalancer })
+		if got := run(t, api, "observe", "-n", own); got.err != "" || strings.Contains(got.out, "default/") {
+			t.Errorf("%s has a Service of type LoadBalancer, but is not selected:\n%s%s", own, got.err, got.out)
+		}
+	}
+}
+
+func TestNamespaceIsSelectedWithoutPermissionForDeployments(t *testing.T) {
+	api := cluster(t)
+	refuse(http.StatusForbidden, "deployments")(api)
+	if got := run(t, api, "announcements", "-n", "shop"); got.err != "" || !strings.Contains(got.out, "shop/front") {
+		t.Errorf("exit %d:\n%s%s", got.code, got.err, got.out)
 	}
 }
 
