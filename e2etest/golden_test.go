@@ -96,13 +96,13 @@ func TestGoldenOutput(t *testing.T) {
 			}
 		})
 	}
-	help, _ := ctl(t, "--help")
-	all := regexp.MustCompile(`(?m)^  ([a-z-]+) {2,}[A-Z]`).FindAllStringSubmatch(help, -1)
+	help, _ := ctl(t, "__complete", "") // each command with its description
+	all := regexp.MustCompile(`(?m)^([a-z-]+)\t`).FindAllStringSubmatch(help, -1)
 	if len(all) < len(seen) {
 		t.Errorf("heraldctl lists %d commands, but the test ran %d:\n%s", len(all), len(seen), help)
 	}
 	for _, m := range all {
-		if name := m[1]; !seen[name] && name != "help" && name != "completion" {
+		if name := m[1]; !seen[name] && name != "help" && name != "completion" && name != "options" {
 			t.Errorf("the test does not run heraldctl %s", name)
 		}
 	}

@@ -114,6 +114,7 @@ func runInTerminal(t *testing.T, width int, api *kubetest.API, args ...string) r
 
 // goldens are the commands with a golden file, by its name.
 var goldens = map[string][]string{
+	"help":                   {"--help"},
 	"validate":               {"validate", "-f", "testdata/broken.yaml"},
 	"validate-json":          {"validate", "-f", "testdata/broken.yaml", "-o", "json"},
 	"validate-repository":    {"validate", "-f", "testdata/repository"},
@@ -509,7 +510,10 @@ func TestEveryCommandReportsProblemsOfTheAPIServer(t *testing.T) {
 		"migrate metallb": "bgppeers", "doctor": "", "support-bundle -f -": "", "version": "speakers",
 		"ui --snapshot " + os.DevNull: "ipaddresspools",
 	}
-	seen := map[string]bool{"validate": true, "completion": true, "control-plane": true, "cleanup": true} // need no cluster, or have their own tests
+	// These need no cluster, or have their own tests.
+	seen := map[string]bool{
+		"validate": true, "completion": true, "options": true, "control-plane": true, "cleanup": true,
+	}
 	for args := range commands {
 		seen[strings.Fields(args)[0]] = true
 	}

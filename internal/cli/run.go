@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -96,11 +95,8 @@ type app struct {
 func newRoot(env Env) *cobra.Command {
 	a := &app{Env: env}
 	root := &cobra.Command{
-		Use:   "heraldctl",
-		Short: "Inspect and operate Herald, the load balancer for clusters without a cloud",
-		Long: `Inspect and operate Herald, the load balancer for clusters without a cloud.
-
-Exit codes: 0 success, 1 the command failed, 2 invalid command line, 3 something needs attention.`,
+		Use:           "heraldctl",
+		Short:         "Inspect and operate Herald, the load balancer for clusters without a cloud",
 		Version:       cmdline.Version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -128,30 +124,9 @@ Exit codes: 0 success, 1 the command failed, 2 invalid command line, 3 something
 	a.connection.flags(root.PersistentFlags())
 	root.AddCommand(a.status(), a.test(), a.explain(), a.pools(), a.speakers(), a.peers(), a.announcements(), a.events(), a.validate(), a.migrate(), a.observe(), a.simulate(), a.drain(), a.move(), a.doctor(), a.bundle(), a.cleanup(), a.ui(), a.controlPlane(), a.version())
 	completeFlag(a, root, "namespace", namespaceNames)
-	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", helpWidth))
-	root.SetUsageTemplate(globalFlags.ReplaceAllLiteralString(usage, `{{if .HasAvailableInheritedFlags}}
-
-"{{.Root.CommandPath}} --help" lists the flags of all commands, such as --context.{{end}}`))
-	wrapHelp(root)
+	root.AddCommand(options())
+	setHelp(root)
 	return root
-}
-
-// globalFlags matches the part of cobra's template with the flags of all commands. There are more of them than a screen has lines.
-var globalFlags = regexp.MustCompile(`(?s){{if \.HasAvailableInheritedFlags}}.*?{{end}}`)
-
-// helpWidth is the maximum length of lines in help texts: the default width of terminals.
-const helpWidth = 80
-
-// wrapHelp breaks the lines of the descriptions of a command and its subcommands.
-func wrapHelp(cmd *cobra.Command) {
-	paragraphs := strings.Split(cmd.Long, "\n\n")
-	for i, p := range paragraphs {
-		paragraphs[i] = wrap(strings.Join(strings.Fields(p), " "), helpWidth, 0)
-	}
-	cmd.Long = strings.Join(paragraphs, "\n\n")
-	for _, c := range cmd.Commands() {
-		wrapHelp(c)
-	}
 }
 
 // takes returns a check of the number of arguments. Unlike cobra's checks, it returns a usageError that describes the arguments.

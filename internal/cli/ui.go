@@ -24,7 +24,7 @@ func (a *app) ui() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "ui",
-		Short: "Show the cluster in the browser: nodes, addresses, routers, pools and events, as they change",
+		Short: "Show the cluster in the browser, as it changes",
 		Long: `Show the cluster in the browser: nodes, addresses, routers, pools and events, as they change. The page is served on this machine only, to
 those who know its address, and reads the cluster with your own permissions. It changes nothing.`,
 		Example: "heraldctl ui",
