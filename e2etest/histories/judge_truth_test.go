@@ -61,7 +61,7 @@ func (p *player) compareReports(ctx context.Context, state plan.State) error {
 			}
 		}
 	}
-	return p.compareDoctor(ctx, state, status.Verdict.Text, len(failed) > 0)
+	return p.compareDoctor(ctx, state, status, len(failed) > 0)
 }
 
 // claim is what one of Herald's reports says of a Service. If it does not know, it is neither fine nor an alarm.
@@ -73,8 +73,7 @@ type claim struct {
 func claimOfStatus(status report.Status, s loadBalancer) claim {
 	text := fmt.Sprintf("heraldctl status says %q", status.Verdict.Text)
 	for _, c := range status.Causes {
-		// Egress without the container is a problem of the Service, but not of its clients.
-		if slices.Contains(c.Affected, "default/"+s.Name) && c.Reason != service.ReasonEgressIncomplete {
+		if c.Services > 0 && slices.Contains(c.Affected, "default/"+s.Name) {
 			return claim{alarm: true, text: fmt.Sprintf("%s, %s: %s", text, c.Reason, c.Message)}
 		}
 	}
@@ -104,13 +103,17 @@ func (p *player) compare(s loadBalancer, c claim, failed failures) error {
 	return nil
 }
 
-// compareDoctor checks that heraldctl doctor prints the verdict of status while clients fail, and that none of its checks fails
-// while the cluster has no fault.
-func (p *player) compareDoctor(ctx context.Context, state plan.State, verdict string, failing bool) error {
+// compareDoctor checks that heraldctl doctor prints the verdict of status and that its exit code follows it, and that
+// none of its checks fails while the cluster has no fault.
+func (p *player) compareDoctor(ctx context.Context, state plan.State, status report.Status, failing bool) error {
 	if failing {
+		verdict := status.Verdict.Text
 		out, err := p.heraldctl(ctx, "doctor")
 		if err != nil && !errors.Is(err, errAttention) {
 			return err
+		}
+		if err == nil && status.Services.Unreachable > 0 {
+			return violation{symptom: unreported, details: fmt.Sprintf("heraldctl status says %q, but doctor exits with 0", verdict)}
 		}
 		if headline, _, _ := bytes.Cut(out, []byte("\n")); !bytes.Contains(headline, []byte(verdict)) {
 			return violation{symptom: unreported, details: fmt.Sprintf("heraldctl status says %q, but doctor %q", verdict, headline)}
