@@ -102,7 +102,7 @@ func TestServiceIsNotAdoptedPartly(t *testing.T) {
 			showing(corev1.LoadBalancerIngress{IP: "192.0.2.1"}, other)(both)
 			b.start([]*corev1.Service{both, next}, time.Now())
 			e := b.services[keyOf(both)]
-			if want := b.desired(e); len(want.Addresses) > 0 || !want.OthersIngress || want.Allocated.Reason != reasonServedByOther {
+			if want := b.desired(e); len(want.Addresses) > 0 || !want.OthersIngress || want.Allocated.Reason != string(service.ServedByOther) {
 				t.Errorf("Herald wants to write %+v, want nothing", want)
 			}
 			wantAddress(t, b, "while another load balancer uses the address", next, "")
@@ -182,7 +182,7 @@ func TestLoadBalancerWithTheSameRangeChangesAnAddressOnce(t *testing.T) {
 		t.Helper()
 		kubetest.Eventually(t, "Herald says who serves the Service", func() bool {
 			c := service.Condition(w.Service("web", "shop"))
-			return c.Reason == reasonServedByOther && strings.Contains(c.Message, "was written by "+kubetest.Somebody)
+			return c.Reason == string(service.ServedByOther) && strings.Contains(c.Message, "was written by "+kubetest.Somebody)
 		})
 	}
 	yielded()

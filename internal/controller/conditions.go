@@ -11,13 +11,11 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
+	"heraldlb.io/herald/internal/text"
 )
 
 // conditionAvailable is True while a pool has an address for a new Service.
 const conditionAvailable = "Available"
-
-// reasonServedByOther means that another client wrote the addresses in the Service's status. Herald does not change them.
-const reasonServedByOther = "ServedByOther"
 
 // Reasons of configuration objects' conditions, in addition to those of package config.
 const (
@@ -173,10 +171,10 @@ func available(accepted metav1.ConditionStatus, counts []ipam.Count) metav1.Cond
 	switch {
 	case c.Status == metav1.ConditionFalse:
 		c.Reason = string(reason)
-		c.Message = sentence(strings.Join(exhausted, ", "))
+		c.Message = text.Sentence(strings.Join(exhausted, ", "))
 	case len(exhausted) > 0:
 		c.Reason = reasonFamilyExhausted
-		c.Message = sentence(strings.Join(exhausted, ", "))
+		c.Message = text.Sentence(strings.Join(exhausted, ", "))
 	default:
 		c.Reason, c.Message = reasonAddressesAvailable, "The pool has addresses for new Services"
 	}

@@ -44,7 +44,7 @@ func (c *Controller) updateEgress() {
 func egressCondition(e *serviceState, nodes map[string][]string) *metav1.Condition {
 	c := &metav1.Condition{Type: service.ConditionEgress, Status: metav1.ConditionFalse}
 	if _, refusal := service.Egress(e.svc); refusal != nil {
-		c.Reason, c.Message = string(refusal.Reason), sentence(refusal.Message)
+		c.Reason, c.Message = string(refusal.Reason), text.Sentence(refusal.Message)
 		return c
 	}
 	if len(nodes) == 0 {

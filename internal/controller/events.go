@@ -12,7 +12,6 @@ import (
 	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/service"
-	"heraldlb.io/herald/internal/text"
 )
 
 // Reasons of events.
@@ -152,5 +151,3 @@ func heldOf(leases []ipam.Lease) (all []service.Held) {
 	}
 	return all
 }
-
-func sentence(clause string) string { return text.Sentence(clause) }

@@ -49,7 +49,7 @@ var Unassigned = declareReasons(Problem{
 	{"SharingConflict", "a Service with the same key holds the address, but another condition prevents sharing. " +
 		"A Service that causes this by a change keeps the address until another one is free",
 		"change what the message names in one of the two Services, or request another address for it"},
-	{"ServedByOther", "another client wrote addresses to the status of the Service, so Herald ignores it",
+	{string(service.ServedByOther), "another client wrote addresses to the status of the Service, so Herald ignores it",
 		"stop the load balancer that serves it, which heraldctl doctor finds. " +
 			"On k3s, start each server with --disable=servicelb. Otherwise, clear its address: " +
 			`kubectl -n NAMESPACE patch service NAME --subresource=status --type=merge -p '{"status":{"loadBalancer":null}}'`},
