@@ -14,6 +14,11 @@ import (
 // KindSpeaker is the kind of object that has these conditions.
 const KindSpeaker = "Speaker"
 
+// The Services that a problem of a node can affect.
+const (
+	Announced Affected = "the Services that the node announces"
+)
+
 // onNode declares a problem whose ID is the type of a Speaker's condition.
 func onNode(p Problem) Problem {
 	p.Condition = Condition{KindSpeaker, p.ID}

@@ -41,12 +41,11 @@ const (
 // Affected says which Services lose clients through a problem.
 type Affected string
 
-// The values of Affected.
+// The values of Affected, in addition to those for nodes.
 const (
 	Nobody     Affected = ""
 	TheService Affected = "the Service"
 	Holders    Affected = "the Services with this address"
-	Announced  Affected = "the Services that the node announces"
 )
 
 // declared are all problems.
