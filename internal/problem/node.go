@@ -16,7 +16,8 @@ const KindSpeaker = "Speaker"
 
 // The Services that a problem of a node can affect.
 const (
-	Announced Affected = "the Services that the node announces"
+	Announced  Affected = "the Services that the node announces"
+	WithoutPod Affected = "the Services with externalTrafficPolicy Local that have no pod on the node"
 )
 
 // onNode declares a problem whose ID is the type of a Speaker's condition.
@@ -39,6 +40,14 @@ var (
 		Check: CheckPackets, Severity: Error, Affects: Announced,
 		Meaning: "the kernel drops new connections, because its connection tracking table is full",
 		Remedy:  "raise conntrack.maxPerCore in kube-proxy's configuration, or net.netfilter.nf_conntrack_max on the node",
+	})
+	BridgeFiltered = onNode(Problem{
+		ID: "BridgeFiltered", Reason: "BridgeCallsFirewall",
+		Check: CheckPackets, Severity: Note, Affects: WithoutPod,
+		Meaning: "guests on the node's bridge do not reach some Services, because the bridge passes their packets " +
+			"to the node's service proxy",
+		Remedy: "give these Services a pod on the node or externalTrafficPolicy Cluster; or set the sysctl to 0, " +
+			"and the same option of the pods' own bridge to 1",
 	})
 	NoReturnRoute = onNode(Problem{
 		ID: v1beta1.SpeakerNoReturnRoute, Reason: "NoDefaultRoute",

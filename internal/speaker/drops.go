@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -38,6 +39,7 @@ type kernelFacts struct {
 	filtered []layer2.Filtered      // interfaces on which the kernel drops packets of clients
 	full     int                    // the size of the kernel's connection tracking table if it is full, else 0
 	wasFull  time.Time              // when it was last found full
+	bridged  string                 // see filteredGuests
 	v4, v6   routing
 	ways     []string // the interfaces by which requests come or answers leave, if they follow the routes
 
@@ -54,6 +56,7 @@ func (r *reportPart) kernelProblems() []problem.Report {
 	return []problem.Report{
 		problem.ReversePathFiltered.Report(filteredPackets(r.filtered)),
 		problem.ConntrackFull.Report(fullTable(r.full)),
+		problem.BridgeFiltered.Report(r.bridged),
 		problem.NoReturnRoute.Report(missingRoutes(r.loop.node, r.v4, r.v6)),
 	}
 }
@@ -79,6 +82,7 @@ func (r *reportPart) updateDrops() {
 		r.full, r.wasFull = limit, r.checked
 	}
 	r.updateRoutes()
+	r.bridged = filteredGuests(r.loop.entries())
 	filtered, err := r.loop.layer2.driver.FilteredInterfaces(r.bringsClients)
 	if err != nil {
 		level.Warn(r.loop.logger).Log("msg", "cannot check whether reverse path filters drop clients' packets", "node", r.loop.node, "err", err)
@@ -164,6 +168,21 @@ func filteredPackets(filtered []layer2.Filtered) string {
 			"and replies leave by %s", f.Interface, f.Default))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// filteredGuests says on which of these interfaces virtual machines or containers lose packets; "" if there is none.
+// A bridge passes even packets for other nodes to the firewall, where kube-proxy drops those for which it has no pod.
+func filteredGuests(interfaces []string) string {
+	for _, name := range interfaces {
+		ports, _ := os.ReadDir("/sys/class/net/" + name + "/brif") // only a bridge has ports
+		for _, firewall := range []string{"iptables", "ip6tables"} {
+			if len(ports) > 1 && filtersBridge(name, firewall) { // one port is the uplink
+				return fmt.Sprintf("guests on the bridge %s do not reach Services with externalTrafficPolicy Local "+
+					"that have no pod on this node, because net.bridge.bridge-nf-call-%s is 1", name, firewall)
+			}
+		}
+	}
+	return ""
 }
 
 // fullTable says that the kernel's connection tracking table is full; "" if limit is 0.

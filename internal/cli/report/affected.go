@@ -1,6 +1,11 @@
 package report
 
-import "heraldlb.io/herald/internal/problem"
+import (
+	"slices"
+
+	"heraldlb.io/herald/internal/problem"
+	"heraldlb.io/herald/internal/service"
+)
 
 // sufferers returns a function with the Services that lose clients through a finding.
 func sufferers(s *Snapshot) func(Finding) []string {
@@ -19,7 +24,20 @@ func sufferers(s *Snapshot) func(Finding) []string {
 			return byAddress[f.address]
 		case problem.Announced:
 			return byNode[f.node]
+		case problem.WithoutPod:
+			return withoutPod(s, f.node)
 		}
 		return nil
 	}
+}
+
+// withoutPod returns the Services that other nodes can serve, but not this one.
+func withoutPod(s *Snapshot, node string) (names []string) {
+	for key, svc := range s.served(s.EndpointSlices) {
+		elsewhere := func(h service.Held) bool { return svc.Of(h.Addr).HasEndpoint() && !svc.Of(h.Addr).ServedBy(node) }
+		if slices.ContainsFunc(svc.Held, elsewhere) {
+			names = append(names, key.String())
+		}
+	}
+	return names
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -99,6 +101,28 @@ func TestExplainReportsUnreadInputsAsUnknown(t *testing.T) {
 		s.Unread = []Unread{{What: unread}}
 		if e := Explain(s, &s.Services[0]); e.Verdict != VerdictUnknown {
 			t.Errorf("without %s: %+v", unread, e)
+		}
+	}
+}
+
+func TestBridgeOfANodeWithoutPodIsANoteForPolicyLocal(t *testing.T) {
+	for _, c := range []struct {
+		policy corev1.ServiceExternalTrafficPolicy
+		bridge int // the node that has it
+		noted  bool
+	}{
+		{corev1.ServiceExternalTrafficPolicyLocal, 1, true},
+		{corev1.ServiceExternalTrafficPolicyLocal, 0, false},
+		{corev1.ServiceExternalTrafficPolicyCluster, 1, false},
+	} {
+		s := reached()
+		s.Services[0].Spec.ExternalTrafficPolicy = c.policy
+		s.EndpointSlices[0].Endpoints = []discoveryv1.Endpoint{{Addresses: []string{"10.244.1.5"}, NodeName: &s.Speakers[0].Name}}
+		conditions := &s.Speakers[c.bridge].Status.Conditions
+		*conditions = append(*conditions, problem.BridgeFiltered.Report("guests on br0 fail").Condition())
+		e := Explain(s, &s.Services[0])
+		if noted := strings.Contains(fmt.Sprint(e.Steps), "guests on br0 fail"); noted != c.noted || e.Verdict != VerdictOK {
+			t.Errorf("policy %s, bridge on %s: %+v", c.policy, s.Speakers[c.bridge].Name, e)
 		}
 	}
 }
