@@ -63,8 +63,8 @@ func verdictOf(r Result) Verdict {
 	return v1beta1.ResultRefused
 }
 
-// add adds the verdict of an attempt, and reports whether the common verdict has changed.
-func (h *history) add(v Verdict, now time.Time) (changed bool) {
+// add adds the verdict of an attempt.
+func (h *history) add(v Verdict, now time.Time) {
 	if v == h.verdict {
 		h.contradicted = 0
 	} else if v != Unknown {
@@ -81,7 +81,7 @@ func (h *history) add(v Verdict, now time.Time) (changed bool) {
 			needed = toAcquit
 		}
 		if h.contradicted >= needed || h.verdict == Unknown && good(v) {
-			h.verdict, h.since, h.contradicted, changed = v, now, 0, true
+			h.verdict, h.since, h.contradicted = v, now, 0
 		}
 	}
 	switch {
@@ -92,5 +92,4 @@ func (h *history) add(v Verdict, now time.Time) (changed bool) {
 	default:
 		h.next = now.Add(faulty)
 	}
-	return changed
 }

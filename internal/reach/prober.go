@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -79,21 +80,6 @@ type router struct {
 // routerTTL is how long the MAC of a router is used. Redundant routers can swap their addresses.
 const routerTTL = 30 * time.Second
 
-// subject is an address that is tried.
-type subject struct {
-	Attempt
-	connected, found history
-}
-
-// report returns the verdict of both histories. If no host answers ARP or NDP requests for the address, clients cannot connect, whatever the
-// TCP connections to its owner show.
-func (s *subject) report() Report {
-	if s.Port == 0 || s.found.verdict == v1beta1.ResultNotFound || s.Request != "" && s.Ask && s.found.verdict == Unknown {
-		return Report{s.found.verdict, s.found.since}
-	}
-	return Report{s.connected.verdict, s.connected.since}
-}
-
 func NewProber(logger log.Logger) *Prober {
 	return &Prober{logger: logger, changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), subjects: map[Key]*subject{}, routers: map[netip.Addr]router{},
 		connect: func(link string, targets []Target) ([]Result, error) {
@@ -131,7 +117,7 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 		}
 		if a.Request != "" && a.Request != s.Request {
 			*s = subject{Attempt: a}
-			s.connected.next, s.found.next = now, now // not the zero time, which next takes for never
+			s.connected.next, s.found.next = now, now
 		}
 		if s.Attempt != a { // the verdict remains until the next one, because most moves change nothing for clients
 			s.Attempt, s.connected.next, s.found.next = a, soon, soon
@@ -157,40 +143,48 @@ func (p *Prober) Reports() map[Key]Report {
 func (p *Prober) Run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var earliest time.Time // of the next round, so that there are at most perSecond attempts
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-p.wake:
 		case <-timer.C:
+			earliest = time.Now().Add(time.Second)
 			p.round(time.Now())
 		}
-		if next := p.next(); !next.IsZero() {
-			timer.Reset(max(time.Until(next), time.Second)) // at most perSecond attempts
+		if next, ok := p.next(); ok {
+			timer.Reset(max(time.Until(next), time.Until(earliest)))
 		}
 	}
 }
 
-// next returns when the next attempt is due; zero for never.
-func (p *Prober) next() (next time.Time) {
+// next returns when the next attempt is due. ok is false if there is nothing to try.
+func (p *Prober) next() (next time.Time, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	sooner := func(at time.Time) {
-		if next.IsZero() || at.Before(next) {
-			next = at
+		if !ok || at.Before(next) {
+			next, ok = at, true
 		}
 	}
 	for _, s := range p.subjects {
 		if s.Port != 0 {
 			sooner(s.connected.next)
 		}
-		if canAsk := p.asked.Add(p.askPause); s.Ask && (s.found.next.After(canAsk) || s.Request != "") {
-			sooner(s.found.next)
-		} else if s.Ask {
-			sooner(canAsk)
+		if s.Ask {
+			sooner(p.nextQuestion(s))
 		}
 	}
-	return next
+	return next, ok
+}
+
+// nextQuestion returns when the next ARP or NDP request for a subject is due.
+func (p *Prober) nextQuestion(s *subject) time.Time {
+	if rested := p.asked.Add(p.askPause); rested.After(s.found.next) && !s.awaited(&s.found) {
+		return rested
+	}
+	return s.found.next
 }
 
 // link is an interface and an address family.
@@ -209,13 +203,29 @@ type trial struct {
 // round tries the addresses that are due.
 func (p *Prober) round(now time.Time) {
 	p.mu.Lock()
-	trials, questions := p.connectionsDue(now), p.questionsDue(now)
+	trials, addrs := p.connectionsDue(now), p.questionsDue(now)
 	p.mu.Unlock()
-	p.log(errors.Join(p.tryConnections(trials, now), p.askAll(questions)))
+	p.log(errors.Join(p.tryConnections(trials, now), p.askAll(addrs)))
 }
 
-// connectionsDue returns the connections that have waited longest, at most perSecond. Those that are due within a second are tried too, so that
-// this process wakes up rarely.
+// mostUrgent returns at most perSecond of the subjects that are due. Those for which a user waits come first. Among
+// these, doubts are resolved before other addresses begin, so that results arrive steadily.
+func (p *Prober) mostUrgent(due []Key, of func(*subject) *history) []Key {
+	rank := func(s *subject) int {
+		if !s.awaited(of(s)) {
+			return 0
+		}
+		return 1 + of(s).contradicted
+	}
+	slices.SortFunc(due, func(i, j Key) int {
+		x, y := p.subjects[i], p.subjects[j]
+		return cmp.Or(cmp.Compare(rank(y), rank(x)), of(x).next.Compare(of(y).next), i.Addr.Compare(j.Addr))
+	})
+	return due[:min(len(due), perSecond)]
+}
+
+// connectionsDue returns the connections to try now. Those that are due within a second are tried too, so that this
+// process wakes up rarely.
 func (p *Prober) connectionsDue(now time.Time) map[link][]trial {
 	var due []Key
 	for k, s := range p.subjects {
@@ -223,9 +233,8 @@ func (p *Prober) connectionsDue(now time.Time) map[link][]trial {
 			due = append(due, k)
 		}
 	}
-	slices.SortFunc(due, func(x, y Key) int { return p.subjects[x].connected.next.Compare(p.subjects[y].connected.next) })
 	out := map[link][]trial{}
-	for _, k := range due[:min(len(due), perSecond)] {
+	for _, k := range p.mostUrgent(due, connections) {
 		s := p.subjects[k]
 		on := link{s.Interface, k.Addr.Is4()}
 		target := Target{Source: s.Source, Via: s.Via, Addr: k.Addr, Port: s.Port, Flows: s.connected.flows(), Steered: s.Steered}
@@ -238,15 +247,14 @@ func (p *Prober) connectionsDue(now time.Time) map[link][]trial {
 func (p *Prober) questionsDue(now time.Time) map[Key]string {
 	var due []Key
 	for k, s := range p.subjects {
-		if s.Ask && !s.found.next.After(now) && (now.Sub(p.asked) >= p.askPause || s.Request != "") {
+		if s.Ask && !p.nextQuestion(s).After(now) {
 			due = append(due, k)
 		}
 	}
-	slices.SortFunc(due, func(x, y Key) int { return p.subjects[x].found.next.Compare(p.subjects[y].found.next) })
 	out := map[Key]string{}
-	for _, k := range due[:min(len(due), perSecond)] {
-		if len(out) == 0 || p.subjects[k].Request != "" {
-			out[k], p.asked = p.subjects[k].Interface, now
+	for _, k := range p.mostUrgent(due, questions) {
+		if s := p.subjects[k]; len(out) == 0 || s.awaited(&s.found) {
+			out[k], p.asked = s.Interface, now
 		}
 	}
 	return out
@@ -261,8 +269,14 @@ func (p *Prober) tryConnections(trials map[link][]trial, now time.Time) (err err
 			}
 		}
 		results, failed := p.connectAll(on.name, targets)
-		for i, r := range results {
-			p.add(all[i].Key, verdictOf(r), func(s *subject) *history { return &s.connected })
+		for i, t := range all {
+			p.update(t.Key, connections, func(s *subject, now time.Time) {
+				if results == nil {
+					s.connected.add(Unknown, now) // else it would stay due, and keep others waiting
+					return
+				}
+				s.addConnections(results[i], now)
+			})
 		}
 		err = errors.Join(err, failed)
 	}
@@ -292,9 +306,9 @@ func (p *Prober) connectAll(link string, targets []Target) ([]Result, error) {
 }
 
 // askAll sends ARP or NDP requests, all at the same time.
-func (p *Prober) askAll(questions map[Key]string) error {
-	failures := make(chan error, len(questions))
-	for k, where := range questions {
+func (p *Prober) askAll(addrs map[Key]string) error {
+	failures := make(chan error, len(addrs))
+	for k, where := range addrs {
 		go func() {
 			mac, err := p.ask(where, k.Addr)
 			verdict := v1beta1.ResultFound
@@ -304,12 +318,12 @@ func (p *Prober) askAll(questions map[Key]string) error {
 			case mac == network.MAC{}:
 				verdict = v1beta1.ResultNotFound
 			}
-			p.add(k, verdict, func(s *subject) *history { return &s.found })
+			p.update(k, questions, func(s *subject, now time.Time) { s.found.add(verdict, now) })
 			failures <- err
 		}()
 	}
 	var err error
-	for range questions {
+	for range addrs {
 		err = errors.Join(err, <-failures)
 	}
 	return err
@@ -327,16 +341,16 @@ func (p *Prober) macOf(link string, addr netip.Addr, now time.Time) network.MAC 
 	return r.mac
 }
 
-// add adds a verdict to a history of a subject.
-func (p *Prober) add(k Key, v Verdict, of func(*subject) *history) {
+// update calls add, which adds an attempt to a history of a subject.
+func (p *Prober) update(k Key, of func(*subject) *history, add func(s *subject, now time.Time)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.subjects[k]
 	if s == nil {
 		return // meanwhile it is no longer to be tried
 	}
-	h, now := of(s), time.Now()
-	if h.add(v, now) {
+	h, now, before := of(s), time.Now(), s.report()
+	if add(s, now); s.report() != before {
 		idle.Notify(p.changed)
 	}
 	if crowded := time.Duration(len(p.subjects)) * time.Second / perSecond; h.next.Sub(now) == usual && crowded > usual {
