@@ -21,23 +21,27 @@ func (a *app) test() *cobra.Command {
 	cmd := a.printable(&cobra.Command{
 		Use:   "test [[NAMESPACE/]NAME | IP]...",
 		Short: "Try Services from each node, and show who reaches them",
-		Long: `Try Services from each node as a client on its network would, and show which nodes reach them. Without arguments, all Services are tried. Use it
-after an installation, an upgrade, or a change of firewalls.
+		Long: `Try Services from each node as a client on its network would, and show which nodes reach them.
+Without arguments, all Services are tried. Use it after an installation, an upgrade, or a change of firewalls.
 
-Each node asks for the address by ARP or NDP, and begins TCP connections to the first port, which no application notices. The request is the annotation
-` + owner.AnnotationTest + ` on the Nodes. It is removed at the end. Exits with 3 if a node does not reach a Service.`,
+Each node asks for the address by ARP or NDP, and begins TCP connections, which no application notices. It tries about
+ten addresses per second. With many addresses, only failures are listed, unless you add -o wide.
+
+The request is the annotation ` + owner.AnnotationTest + ` on the Nodes. It is removed at the end.
+Exits with 3 if a node does not reach a Service.`,
 		Example:           "heraldctl test web",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.complete(serviceNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if timeout < time.Second || timeout > maxMove {
+			if cmd.Flags().Changed("timeout") && (timeout < time.Second || timeout > maxMove) {
 				return usageError{fmt.Errorf("--timeout=%s: must be from 1s to %s", timeout, maxMove)}
 			}
 			return tryAddresses(cmd.Context(), a, args, timeout)
 		},
-	})
+	}, formatWide)
 	a.namespaced(cmd)
-	cmd.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for the nodes. A node tries about ten addresses per second")
+	cmd.Flags().DurationVar(&timeout, "timeout", 0,
+		fmt.Sprintf("how long to wait for the nodes. Default: until no result has arrived for %s", testPatience))
 	return cmd
 }
 
@@ -66,31 +70,47 @@ func tryAddresses(ctx context.Context, a *app, args []string, timeout time.Durat
 		return errors.New("none of these Services has an address that Herald announces: see heraldctl status")
 	}
 	slices.SortFunc(addrs, netip.Addr.Compare)
-	request := owner.Move{Addrs: slices.Compact(addrs), Until: a.Now().Add(timeout).Truncate(time.Second)}
-	on := report.Testers(s)
-	if err := requestTest(ctx, client, on, request.String()); err != nil {
-		return err
+	addrs = slices.Compact(addrs)
+	on, requested := report.Testers(s), ""
+	run := testRun{now: a.Now, progress: a.Err, timeout: timeout}
+	run.request = func(ctx context.Context, m owner.Move) error {
+		requested = m.String()
+		return requestTest(ctx, client, on, requested)
 	}
-	defer endTest(context.WithoutCancel(ctx), a, client, on, request.String())
-	var results []report.Trial
-	_, err = poll(ctx, announcementPoll, timeout, func(ctx context.Context) (done bool, err error) {
-		if s, _, err = a.snapshot(ctx, tested); err == nil {
-			results, done = report.Trials(s, request.Until, request.Addrs)
-		}
-		return done, err
-	})
+	run.read = func(ctx context.Context) (*report.Snapshot, error) {
+		s, _, err := a.snapshot(ctx, tested)
+		return s, err
+	}
+	defer func() { endTest(context.WithoutCancel(ctx), a, client, on, requested) }()
+	results, err := run.try(ctx, addrs)
 	if err != nil {
 		return err
 	}
-	if err := a.print(results, func(w io.Writer) { a.table(w, report.TrialTable(results), "No node has tried anything.") }); err != nil {
+	brief := len(addrs) > manyAddresses && a.format != formatWide
+	if err := a.print(results, func(w io.Writer) { printTrials(a, w, results, brief) }); err != nil {
 		return err
 	}
 	return attention(slices.ContainsFunc(results, report.Trial.Failed))
 }
 
-// requestTest annotates nodes at the same time, because all of them are to begin together.
+// printTrials prints all results. If brief is true, it prints the failures, and counts the rest.
+func printTrials(a *app, w io.Writer, results []report.Trial, brief bool) {
+	if !brief {
+		a.table(w, report.TrialTable(results), "No node has tried anything.")
+		return
+	}
+	if failures := report.TrialFailures(results); len(failures) > 0 {
+		a.table(w, report.TrialTable(failures), "")
+		fmt.Fprintln(w)
+	}
+	a.table(w, report.TrialSummary(results), "No node has tried anything.")
+	fmt.Fprintln(w, "\nAdd -o wide to list all addresses.")
+}
+
+// requestTest annotates nodes at the same time, because all of them are to begin together. It finishes even if ctx
+// ends, so that all nodes have the value that endTest removes.
 func requestTest(ctx context.Context, client *apiClient, nodes []string, value string) error {
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(context.WithoutCancel(ctx))
 	group.SetLimit(10)
 	for _, node := range nodes {
 		group.Go(func() error { return annotate(ctx, client, node, owner.AnnotationTest, value) })

@@ -3,10 +3,13 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/reports"
@@ -54,54 +57,71 @@ func Testers(s *Snapshot) (nodes []string) {
 // noAnswerYet is the Result of nodes that have not answered the request.
 const noAnswerYet v1beta1.AttemptResult = "Unknown"
 
-// Trials returns the answers to a request that ends at this time, failures first. done reports whether all nodes have answered.
-func Trials(s *Snapshot, until time.Time, addrs []netip.Addr) (out []Trial, done bool) {
-	id := until.UTC().Format(time.RFC3339)
-	type subject struct {
-		holding
-		port   int32
-		result v1beta1.AttemptResult
-	}
-	nodes, answered := map[subject][]string{}, map[string]map[holding]bool{}
-	for _, slice := range s.AnnouncementSlices {
-		for _, a := range slice.Attempts {
-			addr, err := netip.ParseAddr(a.Address)
-			if err != nil || a.Request != id {
-				continue
-			}
-			h := holding{a.Namespace + "/" + a.Name, addr}
-			nodes[subject{h, a.Port, a.Result}] = append(nodes[subject{h, a.Port, a.Result}], slice.NodeName)
-			if answered[slice.NodeName] == nil {
-				answered[slice.NodeName] = map[holding]bool{}
-			}
-			answered[slice.NodeName][h] = true
-		}
-	}
-	done = true
+// Trials returns the answers to a request that ends at this time. It includes the nodes that have not answered.
+func Trials(s *Snapshot, until time.Time, addrs []netip.Addr) (out []Trial) {
+	id, testers := until.UTC().Format(time.RFC3339), Testers(s)
+	answers := map[holding]map[string]v1beta1.Attempt{} // by node
 	for i := range s.Services {
 		svc := &s.Services[i]
 		for _, given := range service.GivenTo(svc) {
-			h := holding{svc.Namespace + "/" + svc.Name, given.Addr}
 			if !slices.Contains(addrs, given.Addr) {
 				continue
 			}
-			for _, node := range Testers(s) {
-				if !answered[node][h] {
-					done = false
-					nodes[subject{h, 0, noAnswerYet}] = append(nodes[subject{h, 0, noAnswerYet}], node)
-				}
+			byNode := map[string]v1beta1.Attempt{}
+			for _, node := range testers {
+				byNode[node] = v1beta1.Attempt{Result: noAnswerYet}
+			}
+			answers[holding{svc.Namespace + "/" + svc.Name, given.Addr}] = byNode
+		}
+	}
+	for _, slice := range s.AnnouncementSlices {
+		for _, a := range slice.Attempts {
+			addr, _ := netip.ParseAddr(a.Address) // no Service holds the zero Addr
+			if byNode := answers[holding{a.Namespace + "/" + a.Name, addr}]; byNode != nil && a.Request == id {
+				byNode[slice.NodeName] = a
 			}
 		}
 	}
-	for subject, on := range nodes {
-		slices.Sort(on)
-		out = append(out, Trial{subject.service, subject.addr.String(), subject.port, subject.result, on})
+	for h, byNode := range answers {
+		out = append(out, trialsOf(h, byNode)...)
 	}
-	slices.SortFunc(out, func(x, y Trial) int {
+	return out
+}
+
+// trialsOf returns a Trial for each different answer about an address.
+func trialsOf(h holding, byNode map[string]v1beta1.Attempt) (out []Trial) {
+	index := map[v1beta1.Attempt]int{}
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		a := byNode[node]
+		a.Since = metav1.MicroTime{}
+		if _, known := index[a]; !known {
+			index[a] = len(out)
+			out = append(out, Trial{Service: h.service, Address: h.addr.String(), Port: a.Port, Result: a.Result})
+		}
+		out[index[a]].Nodes = append(out[index[a]].Nodes, node)
+	}
+	return out
+}
+
+// Pending returns the number of addresses about which some node has not answered, and the number of missing answers.
+func Pending(all []Trial) (addresses, answers int) {
+	pending := map[string]bool{}
+	for _, t := range all {
+		if t.Result == noAnswerYet {
+			pending[t.Address] = true
+			answers += len(t.Nodes)
+		}
+	}
+	return len(pending), answers
+}
+
+// SortTrials sorts by Service and address, failures first.
+func SortTrials(all []Trial) {
+	slices.SortStableFunc(all, func(x, y Trial) int {
 		first := map[bool]int{true: -1}
-		return cmp.Or(cmp.Compare(first[x.Failed()], first[y.Failed()]), cmp.Compare(x.Service, y.Service), cmp.Compare(x.Address, y.Address), cmp.Compare(x.Result, y.Result))
+		return cmp.Or(cmp.Compare(first[x.Failed()], first[y.Failed()]), cmp.Compare(x.Service, y.Service),
+			cmp.Compare(x.Address, y.Address), cmp.Compare(x.Result, y.Result))
 	})
-	return out, done
 }
 
 // trialTexts describe the results for people.
@@ -116,6 +136,19 @@ var trialTexts = map[v1beta1.AttemptResult]string{
 	noAnswerYet:            "no result in time: see heraldctl speakers",
 }
 
+// cell describes the result for people.
+func (t Trial) cell() Cell {
+	cell := Cell{cmp.Or(trialTexts[t.Result], string(t.Result)), Good}
+	switch {
+	case t.Result == v1beta1.ResultSkipped:
+		cell.Tone = Plain
+	case t.Failed():
+		cell.Tone = Bad
+	}
+	return cell
+}
+
+// TrialTable lists results.
 func TrialTable(all []Trial) Table {
 	t := Table{Head: []string{"SERVICE", "ADDRESS", "FROM", "RESULT"}}
 	for _, r := range all {
@@ -123,16 +156,53 @@ func TrialTable(all []Trial) Table {
 		if r.Port != 0 {
 			address = netip.AddrPortFrom(netip.MustParseAddr(r.Address), uint16(r.Port)).String()
 		}
-		result := Cell{cmp.Or(trialTexts[r.Result], string(r.Result)), Good}
-		switch {
-		case r.Result == v1beta1.ResultSkipped:
-			result.Tone = Plain
-		case r.Failed():
-			result.Tone = Bad
-		}
-		t.add(r.Service, address, nodesInTable(r.Nodes), result)
+		t.add(r.Service, address, nodesInTable(r.Nodes), r.cell())
 	}
 	return t
+}
+
+// TrialFailures returns the failures that nodes have seen. It omits missing answers, because one node that does not
+// answer would bury the rest.
+func TrialFailures(all []Trial) []Trial {
+	return slices.DeleteFunc(slices.Clone(all), func(t Trial) bool { return !t.Failed() || t.Result == noAnswerYet })
+}
+
+// rank orders the results of different nodes for one address. The lowest one describes the address.
+func (t Trial) rank() int {
+	switch {
+	case t.Result == noAnswerYet:
+		return 1
+	case t.Failed():
+		return 0
+	case t.Result != v1beta1.ResultSkipped:
+		return 2
+	}
+	return 3
+}
+
+// TrialSummary counts the addresses of Services by their result, failures first.
+func TrialSummary(all []Trial) Table {
+	all = slices.Clone(all)
+	slices.SortStableFunc(all, func(x, y Trial) int { return cmp.Compare(x.rank(), y.rank()) })
+	var results []Cell
+	counted, addresses, nodes := map[[2]string]bool{}, map[Cell]int{}, map[Cell][]string{}
+	for _, t := range all {
+		subject, result := [2]string{t.Service, t.Address}, t.cell()
+		if counted[subject] {
+			continue
+		}
+		counted[subject] = true
+		if addresses[result]++; addresses[result] == 1 {
+			results = append(results, result)
+		}
+		nodes[result] = append(nodes[result], t.Nodes...)
+	}
+	table := Table{Head: []string{"ADDRESSES", "FROM", "RESULT"}}
+	for _, result := range results {
+		slices.Sort(nodes[result])
+		table.add(addresses[result], nodesInTable(slices.Compact(nodes[result])), result)
+	}
+	return table
 }
 
 // nodesInTable lists a few nodes, or counts them.
