@@ -69,11 +69,17 @@ type Attempt struct {
 
 	// result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
 	// "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-	// somebody does, and no port was tried. "Skipped": the node announces the address itself, or shares no network with
-	// the node that does. Later versions may add results.
+	// somebody does, and no port was tried. "Skipped": the node cannot try the address. Later versions may add results.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	Result AttemptResult `json:"result"`
+
+	// reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
+	// or "Returned". Later versions may add reasons.
+	//
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Reason AttemptReason `json:"reason,omitempty"`
 
 	// since is when the result began, by the clock of the node. Omitted until there is one.
 	//
@@ -99,6 +105,19 @@ const (
 	ResultNotFound AttemptResult = "NotFound"
 	ResultFound    AttemptResult = "Found"
 	ResultSkipped  AttemptResult = "Skipped"
+)
+
+// AttemptReason says more about an AttemptResult.
+type AttemptReason string
+
+// The reasons of ResultSkipped.
+const (
+	AttemptOwner        AttemptReason = "Owner"        // the node announces the address itself
+	AttemptNotAnnounced AttemptReason = "NotAnnounced" // no node announces it for the Service
+	AttemptOtherNetwork AttemptReason = "OtherNetwork" // the node shares no subnet with the owner where it is announced
+	AttemptNoRouter     AttemptReason = "NoRouter"     // the node has no BGP session of its family on one of its links
+	AttemptNoPort       AttemptReason = "NoPort"       // no port may be tried, and no host asks for it by ARP or NDP
+	AttemptReturned     AttemptReason = "Returned"     // the router sends the node's connections back to it
 )
 
 // Announcement is the announcement of one address of one Service, or the report that no node announces it.

@@ -144,6 +144,12 @@ spec:
                     Omitted if it only asks who has the address.
                   format: int32
                   type: integer
+                reason:
+                  description: |-
+                    reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
+                    or "Returned". Later versions may add reasons.
+                  maxLength: 64
+                  type: string
                 request:
                   description: request is that of "heraldctl test" which the result
                     answers, if there was one.
@@ -153,8 +159,7 @@ spec:
                   description: |-
                     result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
                     "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-                    somebody does, and no port was tried. "Skipped": the node announces the address itself, or shares no network with
-                    the node that does. Later versions may add results.
+                    somebody does, and no port was tried. "Skipped": the node cannot try the address. Later versions may add results.
                   maxLength: 64
                   type: string
                 since:

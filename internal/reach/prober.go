@@ -43,6 +43,7 @@ type Attempt struct {
 // Report is the verdict on an address, and when it began.
 type Report struct {
 	Verdict Verdict
+	Reason  v1beta1.AttemptReason
 	Began   time.Time
 }
 
@@ -111,7 +112,7 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 	soon := now.Add(settling)
 	for k, a := range wish {
 		s := p.subjects[k]
-		if s == nil {
+		if s == nil || a.Interface != s.Interface || a.Router != s.Router { // a verdict counts only for its way
 			s = &subject{}
 			p.subjects[k] = s
 		}

@@ -168,6 +168,25 @@ func TestInterfaceThatIsGoneSaysNothingAboutAddresses(t *testing.T) {
 	})
 }
 
+func TestVerdictCountsOnlyForItsWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, _, wish := newFake(1)
+		go p.Run(t.Context())
+		p.Set(wish, time.Second)
+		time.Sleep(usual)
+		for key, a := range wish {
+			a.Via = network.MAC{4}
+			if p.Set(map[Key]Attempt{key: a}, time.Second); len(p.Reports()) != 1 {
+				t.Error("the address has moved on its network, and the verdict is gone")
+			}
+			a.Interface = "eth1"
+			if p.Set(map[Key]Attempt{key: a}, time.Second); len(p.Reports()) != 0 {
+				t.Error("the address has moved to another network, and the verdict stays")
+			}
+		}
+	})
+}
+
 // With session affinity, all flows of this node have the same serving node, which can be this one.
 func TestOwnerServesFlowsThatSteeringBringsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -33,7 +33,8 @@ func (s *subject) report() Report {
 	case s.Port == 0 || s.found.verdict == v1beta1.ResultNotFound || s.Ask && s.awaited(&s.found):
 		return Report{Verdict: s.found.verdict, Began: s.found.since}
 	case s.returned && s.awaited(&s.connected) && s.connected.contradicted == 0:
-		return Report{Verdict: v1beta1.ResultSkipped} // with a router that uses one path, there will never be more
+		// If the router uses only one path, further attempts show no more.
+		return Report{Verdict: v1beta1.ResultSkipped, Reason: v1beta1.AttemptReturned}
 	}
 	return Report{Verdict: s.connected.verdict, Began: s.connected.since}
 }

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
-	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/reach"
@@ -38,18 +36,11 @@ type reachPart struct {
 	driver Reach // nil if nothing is tried
 	stale  bool  // the driver may have new reports
 
-	paths   map[string]path // by owner
-	routed  map[string]bool // groups of addresses that this node tries through a router
+	paths   map[string][]path // by owner, in the order of its interfaces
+	routed  map[string]bool   // groups of addresses that this node tries through a router
 	request test
 	wish    map[reach.Key]reach.Attempt
 	served  []string // see network.Health.Reached
-}
-
-// path is how packets of this node reach an owner.
-type path struct {
-	own     network.Interface
-	owner   network.MAC
-	witness bool // this node tries the owner's addresses all the time
 }
 
 // test is a request of a user to try addresses, see [owner.AnnotationTest].
@@ -134,39 +125,7 @@ const (
 	minAskPause = 2 * time.Second
 	// askShare is the same for all nodes together.
 	askShare = 200 * time.Millisecond
-	// routedGroups is the number of groups of addresses that are tried through routers.
-	routedGroups = 16
 )
-
-// updatePaths finds out how this node reaches the owners of addresses, and for which owners and groups it is a witness. All nodes agree on the latter,
-// because they know the same members. It reports whether anything changed.
-func (r *reachPart) updatePaths() (changed bool) {
-	paths, routed, members := map[string]path{}, map[string]bool{}, r.state.Members
-	for name, m := range members {
-		if name == r.node {
-			continue
-		}
-		sharesLink := func(other string) bool {
-			return members[other].Offers() && slices.ContainsFunc(members[other].Health.Interfaces, func(i network.Interface) bool { return i.SameLink(m.Health.Interfaces) != nil })
-		}
-		for _, own := range r.links.interfaces {
-			if theirs := own.SameLink(m.Health.Interfaces); theirs != nil {
-				paths[name] = path{own, theirs.MAC, election.WitnessWhere(name, r.node, maps.Keys(members), sharesLink)}
-				break
-			}
-		}
-	}
-	hasPeer := func(node string) bool { return members[node].Offers() && r.state.HasPeer(node) }
-	for group := range routedGroups {
-		name := strconv.Itoa(group)
-		routed[name] = hasPeer(r.node) && election.WitnessWhere(name, r.node, maps.Keys(members), hasPeer)
-	}
-	changed = !maps.Equal(routed, r.routed) || !maps.EqualFunc(paths, r.paths, func(x, y path) bool {
-		return x.owner == y.owner && x.witness == y.witness && x.own.Equal(y.own)
-	})
-	r.paths, r.routed = paths, routed
-	return changed
-}
 
 // newcomers adds an address of each node that has just started, and that other nodes are to reach before it takes part. It is tried there although
 // another node announces it. Such attempts have no Service in the API.
@@ -174,16 +133,18 @@ func (r *reachPart) newcomers(wish map[reach.Key]reach.Attempt) {
 	reports := r.driver.Reports()
 	r.served = nil
 	for _, name := range slices.Sorted(maps.Keys(r.paths)) {
-		p, health := r.paths[name], r.state.Members[name].Health
-		if !p.witness || !health.ServicePathDown || health.Draining {
+		health := r.state.Members[name].Health
+		first := slices.IndexFunc(r.paths[name], func(p path) bool { return p.witness })
+		if first < 0 || !health.ServicePathDown || health.Draining {
 			continue
 		}
+		p := r.paths[name][first] // any link shows whether its service proxy works
 		addr, port := r.servedBy(name, p.own)
 		if port == 0 {
 			continue
 		}
 		key := reach.Key{Service: types.NamespacedName{Name: name}, Addr: addr}
-		wish[key] = reach.Attempt{Interface: p.own.Name, Source: p.own.Address(addr.Is4()), Via: p.owner, Port: port}
+		wish[key] = reach.Attempt{Interface: p.own.Name, Source: p.own.Address(addr.Is4()), Via: p.theirs.MAC, Port: port}
 		if reports[key].Verdict == v1beta1.ResultReached {
 			r.served = append(r.served, name)
 		}
@@ -210,47 +171,45 @@ func (r *reachPart) servedBy(node string, own network.Interface) (addr netip.Add
 
 // attempts adds how this node tries an address for each of its Services.
 func (r *reachPart) attempts(addr netip.Addr, wish map[reach.Key]reach.Attempt) {
-	add := func(own network.Interface, a reach.Attempt, services []types.NamespacedName) {
-		a.Interface, a.Source = own.Name, own.Address(addr.Is4())
-		a.Ask = slices.ContainsFunc(own.Subnets, func(p netip.Prefix) bool { return p.Contains(addr) })
-		for _, key := range services {
-			if a.Port = r.state.Services[key].PortFor(a.Source); a.Source.IsValid() && (a.Port != 0 || a.Ask) {
-				wish[reach.Key{Service: key, Addr: addr}] = a
-			}
-		}
-	}
-	request := ""
-	if r.request.addrs[addr] {
-		request = r.request.id
-	}
-	if d := r.owner.Decision(addr); d.Owner != "" {
-		if p, known := r.paths[d.Owner]; known && (p.witness || request != "") {
-			served, _ := r.state.Divide(d.Owner, addr, r.state.Holders[addr])
-			// Steering is known to work only on links on which clients' packets arrive.
-			steered := r.state.AllNodes(addr) && r.state.Members[d.Owner].Health.Steers && r.announcesOn(p.own)
-			add(p.own, reach.Attempt{Via: p.owner, Request: request, Steered: steered}, served)
-		}
+	requested := r.request.addrs[addr]
+	if !requested && !r.mayWitness(addr) {
 		return
 	}
-	if group := strconv.Itoa(int(election.Mix(election.HashName(addr.String())) % routedGroups)); !r.routed[group] && request == "" || !advertisedByBGP(r.state, addr) || len(r.unrouted(addr)) > 0 {
+	w, skipped := r.wayTo(addr)
+	if skipped != "" || !w.witness && !requested {
 		return
 	}
-	for _, own := range r.links.interfaces {
-		for _, session := range r.bgp.established() {
-			if slices.ContainsFunc(own.Subnets, func(p netip.Prefix) bool { return p.Contains(session.Address) }) && session.Address.Is4() == addr.Is4() {
-				add(own, reach.Attempt{Router: session.Address, Request: request}, r.state.Holders[addr])
-				return
-			}
+	a := w.Attempt
+	if requested {
+		a.Request = r.request.id
+	}
+	for _, key := range w.services {
+		if a.Port = r.state.Services[key].PortFor(a.Source); a.Port != 0 || a.Ask {
+			wish[reach.Key{Service: key, Addr: addr}] = a
 		}
 	}
+}
+
+// whySkipped returns why this node does not try an address for a Service, although a user asks for it.
+func (r *reachPart) whySkipped(key reach.Key) v1beta1.AttemptReason {
+	w, skipped := r.wayTo(key.Addr)
+	switch {
+	case skipped != "":
+		return skipped
+	case !slices.Contains(w.services, key.Service):
+		return v1beta1.AttemptNotAnnounced
+	}
+	return v1beta1.AttemptNoPort
 }
 
 // results returns all attempts for the API. Those without a verdict yet have no Result.
 func (r *reachPart) results() (out []v1beta1.Attempt) {
 	reports := r.driver.Reports()
 	add := func(key reach.Key, a reach.Attempt, report reach.Report) {
-		out = append(out, v1beta1.Attempt{Namespace: key.Service.Namespace, Name: key.Service.Name, Address: key.Addr.String(), Port: int32(a.Port),
-			Result: report.Verdict, Since: metav1.NewMicroTime(report.Began), Request: a.Request})
+		out = append(out, v1beta1.Attempt{
+			Namespace: key.Service.Namespace, Name: key.Service.Name, Address: key.Addr.String(), Port: int32(a.Port),
+			Result: report.Verdict, Reason: report.Reason, Since: metav1.NewMicroTime(report.Began), Request: a.Request,
+		})
 	}
 	for key, a := range r.wish {
 		if key.Service.Namespace != "" { // else see newcomers
@@ -260,7 +219,8 @@ func (r *reachPart) results() (out []v1beta1.Attempt) {
 	for addr := range r.request.addrs {
 		for _, service := range r.state.Holders[addr] {
 			if key := (reach.Key{Service: service, Addr: addr}); r.wish[key] == (reach.Attempt{}) {
-				add(key, reach.Attempt{Request: r.request.id}, reach.Report{Verdict: v1beta1.ResultSkipped})
+				skipped := reach.Report{Verdict: v1beta1.ResultSkipped, Reason: r.whySkipped(key)}
+				add(key, reach.Attempt{Request: r.request.id}, skipped)
 			}
 		}
 	}

@@ -96,6 +96,41 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 	})
 }
 
+// The owner n2 shares eth0 with n1 only, and dmz0 with many other nodes. It has no address on lan0.
+func TestAddressIsTriedOnlyWhereItIsAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		driver := &fakeReach{}
+		w := newWorldWith(t, func(l *Loop) { l.TryAddresses(driver) })
+		eth0, dmz0 := on("eth0", "192.0.2.0/24"), on("dmz0", "10.0.0.0/24")
+		eth0.MAC = network.MAC{2, 0, 0, 0, 0, 2}
+		members := []gossip.Member{alive("n2", dmz0, eth0, on("lan0"))}
+		for i := 3; i < 100; i++ {
+			members = append(members, alive(fmt.Sprint("n", i), dmz0))
+		}
+		web := anywhere("192.0.2.100")
+		web.TCPPort = 80
+		w.serve("web", web)
+		w.ring.become(nil, members...)
+		w.ring.hear("n2", "192.0.2.100")
+		for _, c := range []struct{ announced, want string }{
+			{"lan0", ""},
+			{"eth0", "web:80 of 02:00:00:00:00:02"},
+			{"dmz0", ""},
+		} {
+			w.advertise(v1beta1.L2AdvertisementSpec{Interfaces: []string{c.announced}})
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if got := driver.tries(); got != c.want {
+				t.Errorf("it is announced on %s, and n1 tries %q, want %q", c.announced, got, c.want)
+			}
+		}
+		why := w.loop.reach.whySkipped(reach.Key{Service: key("web"), Addr: netip.MustParseAddr("192.0.2.100")})
+		if why != v1beta1.AttemptOtherNetwork {
+			t.Errorf("the reason is %q", why)
+		}
+	})
+}
+
 func TestNodeThatHasJustStartedTakesPartOnceAnotherReachesServicesThroughIt(t *testing.T) {
 	health := func(w *world) gossip.Health {
 		time.Sleep(time.Second)

@@ -22,6 +22,7 @@ type Trial struct {
 	Address string                `json:"address"`
 	Port    int32                 `json:"port,omitempty"`
 	Result  v1beta1.AttemptResult `json:"result"`
+	Reason  v1beta1.AttemptReason `json:"reason,omitempty"`
 	Nodes   []string              `json:"nodes"` // with this result
 }
 
@@ -96,7 +97,8 @@ func trialsOf(h holding, byNode map[string]v1beta1.Attempt) (out []Trial) {
 		a.Since = metav1.MicroTime{}
 		if _, known := index[a]; !known {
 			index[a] = len(out)
-			out = append(out, Trial{Service: h.service, Address: h.addr.String(), Port: a.Port, Result: a.Result})
+			out = append(out, Trial{Service: h.service, Address: h.addr.String(), Port: a.Port,
+				Result: a.Result, Reason: a.Reason})
 		}
 		out[index[a]].Nodes = append(out[index[a]].Nodes, node)
 	}
@@ -132,13 +134,23 @@ var trialTexts = map[v1beta1.AttemptResult]string{
 	v1beta1.ResultRefused:  "refuses connections: no pod listens at the target port",
 	v1beta1.ResultNotFound: "nobody answers ARP or NDP requests",
 	v1beta1.ResultFound:    "found; it has no TCP port that a node may try",
-	v1beta1.ResultSkipped:  "announced from here, or on no common network",
+	v1beta1.ResultSkipped:  "not tried",
 	noAnswerYet:            "no result in time: see heraldctl speakers",
+}
+
+// reasonTexts replace trialTexts if a result has a reason.
+var reasonTexts = map[v1beta1.AttemptReason]string{
+	v1beta1.AttemptOwner:        "not tried: announced from here",
+	v1beta1.AttemptNotAnnounced: "not tried: no node announces it, see heraldctl status",
+	v1beta1.AttemptOtherNetwork: "not tried: no subnet in common with the owner on the network where it is announced",
+	v1beta1.AttemptNoRouter:     "not tried: no BGP session of this IP family with a router on the node's network",
+	v1beta1.AttemptNoPort:       "not tried: it has no TCP port that a node may try",
+	v1beta1.AttemptReturned:     "not tried: the router sends the connections back to this node",
 }
 
 // cell describes the result for people.
 func (t Trial) cell() Cell {
-	cell := Cell{cmp.Or(trialTexts[t.Result], string(t.Result)), Good}
+	cell := Cell{cmp.Or(reasonTexts[t.Reason], trialTexts[t.Result], string(t.Result)), Good}
 	switch {
 	case t.Result == v1beta1.ResultSkipped:
 		cell.Tone = Plain
@@ -176,8 +188,10 @@ func (t Trial) rank() int {
 		return 0
 	case t.Result != v1beta1.ResultSkipped:
 		return 2
+	case t.Reason != v1beta1.AttemptOwner:
+		return 3
 	}
-	return 3
+	return 4
 }
 
 // TrialSummary counts the addresses of Services by their result, failures first.

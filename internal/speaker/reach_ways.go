@@ -1,0 +1,139 @@
+package speaker
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/election"
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/reach"
+)
+
+// This file selects the way on which this node tries an address. A result counts only for clients that take the same.
+
+// routedGroups is the number of groups of addresses that are tried through routers.
+const routedGroups = 16
+
+// path is a link that this node shares with another one.
+type path struct {
+	own, theirs network.Interface
+	witness     bool // this node tries the addresses that the other one announces there all the time
+}
+
+func (p path) equal(o path) bool {
+	return p.witness == o.witness && p.own.Equal(o.own) && p.theirs.Equal(o.theirs)
+}
+
+// updatePaths finds out which links this node shares with others, and for which links and groups it is a witness. All
+// nodes agree on the latter, because they know the same members. It reports whether anything changed.
+func (r *reachPart) updatePaths() (changed bool) {
+	paths, routed, members := map[string][]path{}, map[string]bool{}, r.state.Members
+	for name, m := range members {
+		if name == r.node {
+			continue
+		}
+		for _, theirs := range m.Health.Interfaces {
+			own := theirs.SameLink(r.links.interfaces)
+			if own == nil || theirs.MAC == (network.MAC{}) {
+				continue
+			}
+			onLink := func(other string) bool {
+				return members[other].Offers() && theirs.SameLink(members[other].Health.Interfaces) != nil
+			}
+			witness := election.WitnessWhere(name, r.node, maps.Keys(members), onLink)
+			paths[name] = append(paths[name], path{*own, theirs, witness})
+		}
+	}
+	hasPeer := func(node string) bool { return members[node].Offers() && r.state.HasPeer(node) }
+	for group := range routedGroups {
+		name := strconv.Itoa(group)
+		routed[name] = hasPeer(r.node) && election.WitnessWhere(name, r.node, maps.Keys(members), hasPeer)
+	}
+	same := func(x, y []path) bool { return slices.EqualFunc(x, y, path.equal) }
+	changed = !maps.Equal(routed, r.routed) || !maps.EqualFunc(paths, r.paths, same)
+	r.paths, r.routed = paths, routed
+	return changed
+}
+
+// mayWitness reports whether this node is a witness on any way to an address. It is cheaper than wayTo.
+func (r *reachPart) mayWitness(addr netip.Addr) bool {
+	if owner := r.owner.Decision(addr).Owner; owner != "" {
+		return slices.ContainsFunc(r.paths[owner], func(p path) bool { return p.witness })
+	}
+	return r.routed[strconv.Itoa(int(election.Mix(election.HashName(addr.String()))%routedGroups))]
+}
+
+// way is how this node can try an address.
+type way struct {
+	reach.Attempt                        // without ports and request
+	services      []types.NamespacedName // for which the address is announced
+	witness       bool                   // this node tries it all the time
+}
+
+// wayTo returns how this node can try an address, or why it cannot.
+func (r *reachPart) wayTo(addr netip.Addr) (w way, skipped v1beta1.AttemptReason) {
+	switch owner := r.owner.Decision(addr).Owner; owner {
+	case "":
+		return r.wayThroughRouter(addr)
+	case r.node:
+		return w, v1beta1.AttemptOwner
+	default:
+		return r.wayToOwner(addr, owner)
+	}
+}
+
+// wayToOwner selects a link on which the owner announces the address. It prefers one whose hosts ask for the address.
+func (r *reachPart) wayToOwner(addr netip.Addr, owner string) (w way, skipped v1beta1.AttemptReason) {
+	fact := r.state.ElectorateOf(addr).Fact(owner)
+	paths := slices.DeleteFunc(slices.Clone(r.paths[owner]), func(p path) bool {
+		return fact == nil || !fact.Scope.Includes(p.theirs, addr) || !p.own.Address(addr.Is4()).IsValid()
+	})
+	if len(paths) == 0 {
+		return w, v1beta1.AttemptOtherNetwork
+	}
+	p := paths[max(0, slices.IndexFunc(paths, func(p path) bool { return subnetWith(p.own, addr).IsValid() }))]
+	w = way{Attempt: attemptOn(p.own, addr), witness: p.witness}
+	w.Via = p.theirs.MAC
+	// Steering is known to work only on links on which clients' packets arrive.
+	w.Steered = r.state.AllNodes(addr) && r.state.Members[owner].Health.Steers && r.announcesOn(p.own)
+	w.services, _ = r.state.Divide(owner, addr, r.state.Holders[addr])
+	return w, ""
+}
+
+// wayThroughRouter selects a router for an address that only BGP announces.
+func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.AttemptReason) {
+	if !advertisedByBGP(r.state, addr) || len(r.unrouted(addr)) > 0 {
+		return w, v1beta1.AttemptNotAnnounced
+	}
+	for _, own := range r.links.interfaces {
+		for _, session := range r.bgp.established() {
+			onLink := session.Address.Is4() == addr.Is4() && subnetWith(own, session.Address).IsValid()
+			if onLink && own.Address(addr.Is4()).IsValid() {
+				w = way{attemptOn(own, addr), r.state.Holders[addr], r.mayWitness(addr)}
+				w.Router = session.Address
+				return w, ""
+			}
+		}
+	}
+	return w, v1beta1.AttemptNoRouter
+}
+
+// attemptOn returns the part of an attempt that follows from this node's interface.
+func attemptOn(own network.Interface, addr netip.Addr) reach.Attempt {
+	return reach.Attempt{Interface: own.Name, Source: own.Address(addr.Is4()), Ask: subnetWith(own, addr).IsValid()}
+}
+
+// subnetWith returns the subnet of an interface that contains an address, or the zero Prefix.
+func subnetWith(i network.Interface, addr netip.Addr) netip.Prefix {
+	for _, subnet := range i.Subnets {
+		if subnet.Contains(addr) {
+			return subnet
+		}
+	}
+	return netip.Prefix{}
+}
