@@ -159,7 +159,8 @@ spec:
                 reason:
                   description: |-
                     reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
-                    or "Returned". Later versions may add reasons.
+                    or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
+                    the Service has ports that were not tried. Later versions may add reasons.
                   maxLength: 64
                   type: string
                 request:
@@ -171,7 +172,8 @@ spec:
                   description: |-
                     result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
                     "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-                    somebody does, and no port was tried. "Skipped": the node cannot try the address. Later versions may add results.
+                    somebody does, and no port was tried, or the reason says more. "Skipped": the node cannot try the address. Later
+                    versions may add results.
                   maxLength: 64
                   type: string
                 since:

@@ -69,13 +69,15 @@ type Attempt struct {
 
 	// result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
 	// "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-	// somebody does, and no port was tried. "Skipped": the node cannot try the address. Later versions may add results.
+	// somebody does, and no port was tried, or the reason says more. "Skipped": the node cannot try the address. Later
+	// versions may add results.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	Result AttemptResult `json:"result"`
 
 	// reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
-	// or "Returned". Later versions may add reasons.
+	// or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
+	// the Service has ports that were not tried. Later versions may add reasons.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
@@ -119,6 +121,10 @@ const (
 	AttemptNoPort       AttemptReason = "NoPort"       // no port may be tried, and no host asks for it by ARP or NDP
 	AttemptReturned     AttemptReason = "Returned"     // the router sends the node's connections back to it
 )
+
+// AttemptPortsLeft is a reason of ResultFound: TCP ports refuse connections, but the Service has ports that were not
+// tried. It is no result of its own, because earlier versions take results that they do not know for faults.
+const AttemptPortsLeft AttemptReason = "PortsLeft"
 
 // Announcement is the announcement of one address of one Service, or the report that no node announces it.
 type Announcement struct {

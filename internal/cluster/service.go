@@ -28,7 +28,7 @@ type Service struct {
 	Affinity   bool       // all connections of a client go to one endpoint
 	Ports      []int32
 
-	TCPPort   uint16         // the first TCP port, or 0 if the Service has none or other nodes must not probe it
+	TCPPorts  []uint16       // that other nodes may try
 	Clients   []netip.Prefix // that may connect; nil for all
 	Unreached bool           // other nodes do not reach the Service, as its condition says
 
@@ -80,8 +80,8 @@ func ServiceOf(svc *corev1.Service, observes bool) Service {
 			}
 			out.udp[p.Name] = uint16(p.Port)
 		}
-		if out.TCPPort == 0 && svc.Annotations[service.AnnotationTry] != "false" && (p.Protocol == "" || p.Protocol == corev1.ProtocolTCP) {
-			out.TCPPort = uint16(p.Port)
+		if svc.Annotations[service.AnnotationTry] != "false" && (p.Protocol == "" || p.Protocol == corev1.ProtocolTCP) {
+			out.TCPPorts = append(out.TCPPorts, uint16(p.Port))
 		}
 	}
 	for _, text := range svc.Spec.LoadBalancerSourceRanges {
@@ -94,12 +94,12 @@ func ServiceOf(svc *corev1.Service, observes bool) Service {
 	return out
 }
 
-// PortFor returns the TCP port to which client may connect, or 0 if the Service admits no connection from it.
-func (s Service) PortFor(client netip.Addr) uint16 {
+// PortsFor returns the TCP ports that client may try. There are none if the Service admits no connection from it.
+func (s Service) PortsFor(client netip.Addr) []uint16 {
 	if len(s.Clients) > 0 && !slices.ContainsFunc(s.Clients, func(p netip.Prefix) bool { return p.Contains(client) }) {
-		return 0
+		return nil
 	}
-	return s.TCPPort
+	return s.TCPPorts
 }
 
 // With returns the Service with its endpoints.
@@ -134,7 +134,7 @@ func (b Backends) endsOn(node string) bool {
 
 func (s Service) equal(o Service) bool {
 	return s.UID == o.UID && s.Affinity == o.Affinity && s.Egress == o.Egress && maps.Equal(s.Pods, o.Pods) && maps.Equal(s.Servers, o.Servers) && slices.Equal(s.Ports, o.Ports) &&
-		s.TCPPort == o.TCPPort && slices.Equal(s.Clients, o.Clients) && s.Unreached == o.Unreached &&
+		slices.Equal(s.TCPPorts, o.TCPPorts) && slices.Equal(s.Clients, o.Clients) && s.Unreached == o.Unreached &&
 		slices.Equal(s.Held, o.Held) && s.IPv4.equal(o.IPv4) && s.IPv6.equal(o.IPv6) && maps.Equal(s.Labels, o.Labels)
 }
 

@@ -90,21 +90,24 @@ func TestEachFamilyIsServedByItsOwnEndpoints(t *testing.T) {
 	}
 }
 
-func TestPortThatOtherNodesTry(t *testing.T) {
+func TestPortsThatOtherNodesTry(t *testing.T) {
+	admit := func(clients ...string) func(*corev1.Service) {
+		return func(s *corev1.Service) { s.Spec.LoadBalancerSourceRanges = clients }
+	}
 	for _, c := range []struct {
 		name string
 		edit func(*corev1.Service)
-		want uint16
+		want []uint16
 	}{
-		{"the first TCP port", func(*corev1.Service) {}, 80},
-		{"none, as its owner wants", func(s *corev1.Service) { s.Annotations[service.AnnotationTry] = "false" }, 0},
-		{"none, because it admits no nodes", func(s *corev1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"203.0.113.0/24"} }, 0},
-		{"the same if it admits nodes", func(s *corev1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"203.0.113.0/24", " 192.0.2.0/24"} }, 80},
+		{"the TCP ports", func(*corev1.Service) {}, []uint16{80, 443}},
+		{"none, as its owner wants", func(s *corev1.Service) { s.Annotations[service.AnnotationTry] = "false" }, nil},
+		{"none, because it admits no nodes", admit("203.0.113.0/24"), nil},
+		{"the same if it admits nodes", admit("203.0.113.0/24", " 192.0.2.0/24"), []uint16{80, 443}},
 	} {
 		svc := lbService("shop", corev1.ServiceExternalTrafficPolicyCluster, "192.0.2.100")
 		svc.Spec.Ports = []corev1.ServicePort{{Port: 53, Protocol: corev1.ProtocolUDP}, {Port: 80, Protocol: corev1.ProtocolTCP}, {Port: 443}}
 		c.edit(svc)
-		if got := read(svc, false).PortFor(netip.MustParseAddr("192.0.2.11")); got != c.want {
+		if got := read(svc, false).PortsFor(netip.MustParseAddr("192.0.2.11")); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}

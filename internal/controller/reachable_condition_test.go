@@ -11,9 +11,13 @@ import (
 
 // tries sets what a node found when it tried the address of Service web/shop.
 func (w *world) tries(node string, result v1beta1.AttemptResult) {
-	w.editSlice(node, func(s *v1beta1.AnnouncementSlice) {
-		s.Attempts = []v1beta1.Attempt{{Namespace: "web", Name: "shop", Address: "192.0.2.1", Port: 80, Result: result}}
-	})
+	w.attempts(node, v1beta1.Attempt{Result: result})
+}
+
+// attempts is tries with further fields.
+func (w *world) attempts(node string, a v1beta1.Attempt) {
+	a.Namespace, a.Name, a.Address, a.Port = "web", "shop", "192.0.2.1", 80
+	w.editSlice(node, func(s *v1beta1.AnnouncementSlice) { s.Attempts = []v1beta1.Attempt{a} })
 }
 
 func TestServiceReportsWhetherOtherNodesReachIt(t *testing.T) {
@@ -42,6 +46,11 @@ func TestServiceReportsWhetherOtherNodesReachIt(t *testing.T) {
 	w.tries("n3", v1beta1.ResultReached)
 	says("it is mended", "True Reached 192.0.2.1 answers other nodes")
 	w.hasEvent("shop", corev1.EventTypeNormal, eventReachable, "answers other nodes")
+	for _, node := range []string{"n2", "n3"} {
+		w.attempts(node, v1beta1.Attempt{Result: v1beta1.ResultFound, Reason: v1beta1.AttemptPortsLeft})
+	}
+	says("its TCP port refuses, and it has a UDP port",
+		"Unknown NotTried 192.0.2.1 refuses connections to port 80, but may work at ports that other nodes do not try")
 	w.EditService("web", "shop", func(svc *corev1.Service) { svc.Spec.LoadBalancerSourceRanges = []string{"127.0.0.1/32"} })
 	says("its owner admits nobody", "False NoClientsAdmitted spec.loadBalancerSourceRanges admits no client on a network: 127.0.0.1/32")
 }

@@ -196,7 +196,7 @@ func (e entries) equal(o entries) bool {
 		return x.Address == y.Address && x.Role == y.Role && x.Protocol == y.Protocol && x.Reason == y.Reason && x.Message == y.Message &&
 			(len(x.Peers) == 0) == (len(y.Peers) == 0)
 	}) && slices.EqualFunc(e.attempts, o.attempts, func(x, y v1beta1.Attempt) bool {
-		return x.Address == y.Address && x.Result == y.Result && x.Port == y.Port
+		return x.Address == y.Address && x.Result == y.Result && x.Reason == y.Reason && x.Port == y.Port
 	})
 }
 

@@ -32,8 +32,8 @@ type Attempt struct {
 	Source    netip.Addr  // of this node on the interface
 	Via       network.MAC // see Target; zero if packets go to Router
 	Router    netip.Addr
-	Port      uint16 // TCP; 0 if none can be tried
-	Steered   bool   // see Target
+	Ports     Ports
+	Steered   bool // see Target
 	// Ask: clients on the link ask for the address by ARP or NDP.
 	Ask bool
 	// Request is that of a user who waits for the result, if there is one. The address is then tried at once, and earlier results do not count.
@@ -44,6 +44,7 @@ type Attempt struct {
 type Report struct {
 	Verdict Verdict
 	Reason  v1beta1.AttemptReason
+	Port    uint16 // to which the verdict applies; 0 if none was tried
 	Began   time.Time
 }
 
@@ -121,7 +122,7 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 			s.connected.next, s.found.next = now, now
 		}
 		if s.Attempt != a { // the verdict remains until the next one, because most moves change nothing for clients
-			s.Attempt, s.connected.next, s.found.next = a, soon, soon
+			s.Attempt, s.connected.next, s.found.next, s.answering = a, soon, soon, 0
 		}
 	}
 	idle.Notify(p.wake)
@@ -170,7 +171,7 @@ func (p *Prober) next() (next time.Time, ok bool) {
 		}
 	}
 	for _, s := range p.subjects {
-		if s.Port != 0 {
+		if s.Ports.Any() {
 			sooner(s.connected.next)
 		}
 		if s.Ask {
@@ -199,6 +200,7 @@ type trial struct {
 	Key
 	Target
 	router netip.Addr // has the MAC to which packets go; invalid if Target contains it
+	ports  Ports
 }
 
 // round tries the addresses that are due.
@@ -230,7 +232,7 @@ func (p *Prober) mostUrgent(due []Key, of func(*subject) *history) []Key {
 func (p *Prober) connectionsDue(now time.Time) map[link][]trial {
 	var due []Key
 	for k, s := range p.subjects {
-		if s.Port != 0 && s.connected.next.Before(now.Add(time.Second)) {
+		if s.Ports.Any() && s.connected.next.Before(now.Add(time.Second)) {
 			due = append(due, k)
 		}
 	}
@@ -238,8 +240,9 @@ func (p *Prober) connectionsDue(now time.Time) map[link][]trial {
 	for _, k := range p.mostUrgent(due, connections) {
 		s := p.subjects[k]
 		on := link{s.Interface, k.Addr.Is4()}
-		target := Target{Source: s.Source, Via: s.Via, Addr: k.Addr, Port: s.Port, Flows: s.connected.flows(), Steered: s.Steered}
-		out[on] = append(out[on], trial{k, target, s.Router})
+		target := Target{Source: s.Source, Via: s.Via, Addr: k.Addr, Port: cmp.Or(s.answering, s.Ports.TCP[0]),
+			Flows: s.connected.flows(), Steered: s.Steered}
+		out[on] = append(out[on], trial{k, target, s.Router, s.Ports})
 	}
 	return out
 }
@@ -270,13 +273,16 @@ func (p *Prober) tryConnections(trials map[link][]trial, now time.Time) (err err
 			}
 		}
 		results, failed := p.connectAll(on.name, targets)
+		if failed == nil {
+			failed = p.tryOtherPorts(on.name, all, targets, results)
+		}
 		for i, t := range all {
 			p.update(t.Key, connections, func(s *subject, now time.Time) {
 				if results == nil {
 					s.connected.add(Unknown, now) // else it would stay due, and keep others waiting
 					return
 				}
-				s.addConnections(results[i], now)
+				s.addConnections(targets[i].Port, results[i], now)
 			})
 		}
 		err = errors.Join(err, failed)
@@ -353,6 +359,9 @@ func (p *Prober) update(k Key, of func(*subject) *history, add func(s *subject, 
 	h, now, before := of(s), time.Now(), s.report()
 	if add(s, now); s.report() != before {
 		idle.Notify(p.changed)
+	}
+	if h == &s.connected && s.inconclusive() && h.contradicted == 0 {
+		h.next = now.Add(usual) // nothing is known to need mending
 	}
 	if crowded := time.Duration(len(p.subjects)) * time.Second / perSecond; h.next.Sub(now) == usual && crowded > usual {
 		h.next = now.Add(crowded)

@@ -90,7 +90,8 @@ func newFake(n int) (*Prober, *fakeLink, map[Key]Attempt) {
 	p.connect, p.ask = l.connect, l.ask
 	wish, addr := map[Key]Attempt{}, netip.MustParseAddr("192.0.2.1")
 	for i := range n {
-		wish[Key{types.NamespacedName{Name: fmt.Sprint("web-", i)}, addr}] = Attempt{Interface: "eth0", Port: 80, Ask: true}
+		key := Key{types.NamespacedName{Name: fmt.Sprint("web-", i)}, addr}
+		wish[key] = Attempt{Interface: "eth0", Ports: PortsOf([]uint16{80}, 1), Ask: true}
 		addr = addr.Next()
 	}
 	return p, l, wish

@@ -21,6 +21,8 @@ type Attempt struct {
 type Reach struct {
 	// Result is the common result: Partly if some nodes or some connections get no answer. It is empty if nobody has tried.
 	Result v1beta1.AttemptResult
+	// Reason says more about Result, if a node has given one.
+	Reason v1beta1.AttemptReason
 	Port   int32
 	Since  time.Time // when the first node had a result of this kind
 	// Reached are the nodes that have nothing to complain about, Failed the others.
@@ -30,6 +32,7 @@ type Reach struct {
 // ReachOf combines the attempts at one address of a Service.
 func ReachOf(all []Attempt) (r Reach) {
 	results := map[v1beta1.AttemptResult]bool{}
+	reasons := map[v1beta1.AttemptResult]v1beta1.AttemptReason{}
 	var good, bad time.Time
 	first := func(at *time.Time, since time.Time) {
 		if at.IsZero() || since.Before(*at) {
@@ -41,6 +44,7 @@ func ReachOf(all []Attempt) (r Reach) {
 			continue
 		}
 		results[a.Result] = true
+		reasons[a.Result] = max(reasons[a.Result], a.Reason)
 		r.Port = max(r.Port, a.Port)
 		if a.Result == v1beta1.ResultReached || a.Result == v1beta1.ResultFound {
 			r.Reached = append(r.Reached, a.Node)
@@ -67,6 +71,7 @@ func ReachOf(all []Attempt) (r Reach) {
 	default:
 		r.Result, r.Since = v1beta1.ResultPartly, bad
 	}
+	r.Reason = reasons[r.Result]
 	return r
 }
 
@@ -77,6 +82,9 @@ func (r Reach) Describe(addr string) string {
 	case v1beta1.ResultReached:
 		return addr + " answers other nodes"
 	case v1beta1.ResultFound:
+		if r.Reason == v1beta1.AttemptPortsLeft {
+			return fmt.Sprintf("%s refuses %s, but may work at ports that other nodes do not try", addr, port)
+		}
 		return addr + " is found by other nodes, which cannot try its ports"
 	case v1beta1.ResultPartly:
 		if len(r.Reached) > 0 {

@@ -139,12 +139,13 @@ func (r *reachPart) newcomers(wish map[reach.Key]reach.Attempt) {
 			continue
 		}
 		p := r.paths[name][first] // any link shows whether its service proxy works
-		addr, port := r.servedBy(name, p.own)
-		if port == 0 {
+		addr, ports := r.servedBy(name, p.own)
+		if !ports.Any() {
 			continue
 		}
 		key := reach.Key{Service: types.NamespacedName{Name: name}, Addr: addr}
-		wish[key] = reach.Attempt{Interface: p.own.Name, Source: p.own.Address(addr.Is4()), Via: p.theirs.MAC, Port: port}
+		source := p.own.Address(addr.Is4())
+		wish[key] = reach.Attempt{Interface: p.own.Name, Source: source, Via: p.theirs.MAC, Ports: ports}
 		if reports[key].Verdict == v1beta1.ResultReached {
 			r.served = append(r.served, name)
 		}
@@ -152,21 +153,27 @@ func (r *reachPart) newcomers(wish map[reach.Key]reach.Attempt) {
 }
 
 // servedBy returns an address with a TCP port that a node serves if packets reach it.
-func (r *reachPart) servedBy(node string, own network.Interface) (addr netip.Addr, port uint16) {
+func (r *reachPart) servedBy(node string, own network.Interface) (addr netip.Addr, ports reach.Ports) {
 	for candidate, holders := range r.state.Holders {
 		source := own.Address(candidate.Is4())
-		if !source.IsValid() || port != 0 && addr.Less(candidate) {
+		if !source.IsValid() || ports.Any() && addr.Less(candidate) {
 			continue
 		}
 		served, _ := r.state.Divide(node, candidate, holders)
 		for _, key := range served {
-			if p := r.state.Services[key].PortFor(source); p != 0 {
-				addr, port = candidate, p
+			if p := r.portsOf(key, source); p.Any() {
+				addr, ports = candidate, p
 				break
 			}
 		}
 	}
-	return addr, port
+	return addr, ports
+}
+
+// portsOf returns the ports of a Service that are tried from an address of this node.
+func (r *reachPart) portsOf(key types.NamespacedName, source netip.Addr) reach.Ports {
+	svc := r.state.Services[key]
+	return reach.PortsOf(svc.PortsFor(source), len(svc.Ports))
 }
 
 // attempts adds how this node tries an address for each of its Services.
@@ -184,7 +191,7 @@ func (r *reachPart) attempts(addr netip.Addr, wish map[reach.Key]reach.Attempt) 
 		a.Request = r.request.id
 	}
 	for _, key := range w.services {
-		if a.Port = r.state.Services[key].PortFor(a.Source); a.Port != 0 || a.Ask {
+		if a.Ports = r.portsOf(key, a.Source); a.Ports.Any() || a.Ask {
 			wish[reach.Key{Service: key, Addr: addr}] = a
 		}
 	}
@@ -207,8 +214,9 @@ func (r *reachPart) results() (out []v1beta1.Attempt) {
 	reports := r.driver.Reports()
 	add := func(key reach.Key, a reach.Attempt, report reach.Report) {
 		out = append(out, v1beta1.Attempt{
-			Namespace: key.Service.Namespace, Name: key.Service.Name, Address: key.Addr.String(), Port: int32(a.Port),
-			Result: report.Verdict, Reason: report.Reason, Since: metav1.NewMicroTime(report.Began), Request: a.Request,
+			Namespace: key.Service.Namespace, Name: key.Service.Name, Address: key.Addr.String(),
+			Port: int32(report.Port), Result: report.Verdict, Reason: report.Reason,
+			Since: metav1.NewMicroTime(report.Began), Request: a.Request,
 		})
 	}
 	for key, a := range r.wish {

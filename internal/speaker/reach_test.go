@@ -50,7 +50,7 @@ func (f *fakeReach) tries() string {
 	defer f.mu.Unlock()
 	var all []string
 	for key, a := range f.wish {
-		all = append(all, fmt.Sprint(key.Service.Name, ":", a.Port, " of ", a.Via))
+		all = append(all, fmt.Sprint(key.Service.Name, ":", a.Ports.TCP[0], " of ", a.Via))
 	}
 	slices.Sort(all)
 	return strings.Join(all, ", ")
@@ -67,7 +67,9 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		}
 		serve := func(name, addr string, port uint16, clients ...string) {
 			svc := anywhere(addr)
-			svc.TCPPort = port
+			if port != 0 {
+				svc.TCPPorts = []uint16{port}
+			}
 			for _, c := range clients {
 				svc.Clients = append(svc.Clients, netip.MustParsePrefix(c))
 			}
@@ -108,7 +110,7 @@ func TestAddressIsTriedOnlyWhereItIsAnnounced(t *testing.T) {
 			members = append(members, alive(fmt.Sprint("n", i), dmz0))
 		}
 		web := anywhere("192.0.2.100")
-		web.TCPPort = 80
+		web.TCPPorts = []uint16{80}
 		w.serve("web", web)
 		w.ring.become(nil, members...)
 		w.ring.hear("n2", "192.0.2.100")
@@ -192,7 +194,7 @@ func TestNodeThatHasJustStartedTakesPartOnceAnotherReachesServicesThroughIt(t *t
 		driver := &fakeReach{changed: make(chan struct{}, 1)}
 		w := newWorldWith(t, func(l *Loop) { l.TryAddresses(driver) })
 		web := anywhere("192.0.2.100")
-		web.TCPPort = 80
+		web.TCPPorts = []uint16{80}
 		w.serve("web", web)
 		n2 := alive("n2", on("eth0", "192.0.2.0/24"))
 		n2.Health.ServicePathDown = true

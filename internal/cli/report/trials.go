@@ -146,6 +146,7 @@ var reasonTexts = map[v1beta1.AttemptReason]string{
 	v1beta1.AttemptNoRouter:     "not tried: no BGP session of this IP family with a router on the node's network",
 	v1beta1.AttemptNoPort:       "not tried: it has no TCP port that a node may try",
 	v1beta1.AttemptReturned:     "not tried: the router sends the connections back to this node",
+	v1beta1.AttemptPortsLeft:    "not known: refuses connections, but may work at ports that nodes do not try",
 }
 
 // cell describes the result for people.
@@ -154,6 +155,8 @@ func (t Trial) cell() Cell {
 	switch {
 	case t.Result == v1beta1.ResultSkipped:
 		cell.Tone = Plain
+	case t.Reason == v1beta1.AttemptPortsLeft:
+		cell.Tone = Warn
 	case t.Failed():
 		cell.Tone = Bad
 	}
