@@ -176,10 +176,21 @@ spec:
                     versions may add results.
                   maxLength: 64
                   type: string
+                router:
+                  description: |-
+                    router is the address of the BGP peer through which the node tries the address. Omitted if the node sends its
+                    packets directly to the owner.
+                  maxLength: 64
+                  type: string
                 since:
                   description: since is when the result began, by the clock of the
                     node. Omitted until there is one.
                   format: date-time
+                  type: string
+                subnet:
+                  description: subnet from which the node tries the address. The result
+                    stands for clients in it.
+                  maxLength: 64
                   type: string
               required:
               - address

@@ -67,6 +67,19 @@ type Attempt struct {
 	// +optional
 	Port int32 `json:"port,omitempty"`
 
+	// subnet from which the node tries the address. The result stands for clients in it.
+	//
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Subnet string `json:"subnet,omitempty"`
+
+	// router is the address of the BGP peer through which the node tries the address. Omitted if the node sends its
+	// packets directly to the owner.
+	//
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Router string `json:"router,omitempty"`
+
 	// result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
 	// "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
 	// somebody does, and no port was tried, or the reason says more. "Skipped": the node cannot try the address. Later

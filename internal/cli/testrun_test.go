@@ -63,6 +63,7 @@ func (c *testers) read(context.Context) (*report.Snapshot, error) {
 func (c *testers) attempts() (out []v1beta1.Attempt) {
 	for _, addr := range c.request.Addrs[:min(len(c.request.Addrs), int(time.Since(c.began)/c.each))] {
 		a := v1beta1.Attempt{Namespace: "web", Name: addr.String(), Address: addr.String(), Port: 80,
+			Subnet: "10.0.0.0/8",
 			Result: v1beta1.ResultReached, Request: c.request.Until.UTC().Format(time.RFC3339)}
 		if addr == c.broken {
 			a.Result = v1beta1.ResultNoAnswer
@@ -97,6 +98,7 @@ func (c *testers) test(t *testing.T, timeout time.Duration) (lines, progress []s
 }
 
 func TestManyAddressesAreTested(t *testing.T) {
+	const reached = "reached: answers clients in 10.0.0.0/8"
 	const late = "no result in time: see heraldctl speakers"
 	for _, c := range []struct {
 		name          string
@@ -106,11 +108,11 @@ func TestManyAddressesAreTested(t *testing.T) {
 		want          []string
 	}{
 		{name: "more than a request holds, for longer than it lasts", addresses: 2*testBatch + 1, each: time.Second,
-			want: []string{fmt.Sprint(2*testBatch, " n1,n2 reached")}},
+			want: []string{fmt.Sprint(2*testBatch, " n1,n2 "+reached)}},
 		{name: "a timeout shows what has arrived", addresses: 300, each: time.Second, timeout: 10250 * time.Millisecond,
-			want: []string{"290 n1,n2 " + late, "9 n1,n2 reached"}},
+			want: []string{"290 n1,n2 " + late, "9 n1,n2 " + reached}},
 		{name: "a timeout can be longer than the usual patience", addresses: 2, each: time.Minute, timeout: maxMove,
-			want: []string{"1 n1,n2 reached"}},
+			want: []string{"1 n1,n2 " + reached}},
 		{name: "a node that does not answer hides no failure", addresses: 300, each: time.Second / 10, frozen: "n2",
 			want: []string{"299 n2 " + late}},
 	} {
@@ -121,7 +123,7 @@ func TestManyAddressesAreTested(t *testing.T) {
 					from = "n1"
 				}
 				got, progress := nodes.test(t, c.timeout)
-				failure := from + " does not answer"
+				failure := from + " does not answer (tried in 10.0.0.0/8)"
 				want := append([]string{"web/10.0.0.2 10.0.0.2:80 " + failure, "1 " + failure}, c.want...)
 				if !slices.Equal(got, want) {
 					t.Errorf("got %q, want %q", got, want)

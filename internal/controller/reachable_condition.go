@@ -46,5 +46,12 @@ func reachableCondition(addrs []netip.Addr, all []reports.Attempt, announcements
 		messages = append(messages, message)
 	}
 	c.Message = strings.Join(messages, "; ")
+	// During heraldctl test, all nodes try, also through other routers. That is no news about the Service.
+	tested := slices.ContainsFunc(all, func(a reports.Attempt) bool {
+		return a.Request != "" && a.State == reports.Current && a.Result != v1beta1.ResultSkipped
+	})
+	if tested && c.Status == metav1.ConditionTrue && e.reachable != nil && e.reachable.Status == c.Status {
+		c.Message = e.reachable.Message
+	}
 	return c, unsettled
 }

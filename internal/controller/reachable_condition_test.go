@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"net/netip"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -46,6 +48,8 @@ func TestServiceReportsWhetherOtherNodesReachIt(t *testing.T) {
 	w.tries("n3", v1beta1.ResultReached)
 	says("it is mended", "True Reached 192.0.2.1 answers other nodes")
 	w.hasEvent("shop", corev1.EventTypeNormal, eventReachable, "answers other nodes")
+	w.attempts("n2", v1beta1.Attempt{Result: v1beta1.ResultReached, Router: "10.0.2.1"})
+	says("a node reports its way", "True Reached 192.0.2.1 answers through router 10.0.2.1")
 	for _, node := range []string{"n2", "n3"} {
 		w.attempts(node, v1beta1.Attempt{Result: v1beta1.ResultFound, Reason: v1beta1.AttemptPortsLeft})
 	}
@@ -53,4 +57,22 @@ func TestServiceReportsWhetherOtherNodesReachIt(t *testing.T) {
 		"Unknown NotTried 192.0.2.1 refuses connections to port 80, but may work at ports that other nodes do not try")
 	w.EditService("web", "shop", func(svc *corev1.Service) { svc.Spec.LoadBalancerSourceRanges = []string{"127.0.0.1/32"} })
 	says("its owner admits nobody", "False NoClientsAdmitted spec.loadBalancerSourceRanges admits no client on a network: 127.0.0.1/32")
+}
+
+func TestMessageStaysWhileAllNodesTry(t *testing.T) {
+	addrs, e := []netip.Addr{netip.MustParseAddr("192.0.2.1")}, &serviceState{svc: &corev1.Service{}}
+	through := func(router, request string) reports.Attempt {
+		return reports.Attempt{State: reports.Current, Attempt: &v1beta1.Attempt{
+			Address: "192.0.2.1", Result: v1beta1.ResultReached, Router: router, Request: request}}
+	}
+	says := func(when, router string, all ...reports.Attempt) {
+		t.Helper()
+		e.reachable, _ = reachableCondition(addrs, all, nil, e)
+		if want := "192.0.2.1 answers through router " + router; e.reachable.Message != want {
+			t.Errorf("%s: %q, want %q", when, e.reachable.Message, want)
+		}
+	}
+	says("a witness tries", "10.0.1.1", through("10.0.1.1", ""))
+	says("heraldctl test asks another rack", "10.0.1.1", through("10.0.1.1", "1"), through("10.0.2.1", "1"))
+	says("the witness has another router", "10.0.3.1", through("10.0.3.1", ""))
 }

@@ -128,6 +128,7 @@ func trimSlice(obj any) (any, error) {
 		a := &s.Attempts[i]
 		a.Namespace, a.Name, a.Address = unique.Make(a.Namespace).Value(), unique.Make(a.Name).Value(), unique.Make(a.Address).Value()
 		a.Result = unique.Make(a.Result).Value()
+		a.Subnet, a.Router = unique.Make(a.Subnet).Value(), unique.Make(a.Router).Value()
 	}
 	slices.SortStableFunc(s.Announcements, func(x, y v1beta1.Announcement) int {
 		return compareServices(keyOfAnnouncement(x), keyOfAnnouncement(y))
@@ -196,7 +197,8 @@ func (e entries) equal(o entries) bool {
 		return x.Address == y.Address && x.Role == y.Role && x.Protocol == y.Protocol && x.Reason == y.Reason && x.Message == y.Message &&
 			(len(x.Peers) == 0) == (len(y.Peers) == 0)
 	}) && slices.EqualFunc(e.attempts, o.attempts, func(x, y v1beta1.Attempt) bool {
-		return x.Address == y.Address && x.Result == y.Result && x.Reason == y.Reason && x.Port == y.Port
+		return x.Address == y.Address && x.Result == y.Result && x.Reason == y.Reason && x.Port == y.Port &&
+			x.Subnet == y.Subnet && x.Router == y.Router && x.Request == y.Request
 	})
 }
 

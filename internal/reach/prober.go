@@ -29,8 +29,9 @@ type Key struct {
 // Attempt is how an address is tried.
 type Attempt struct {
 	Interface string
-	Source    netip.Addr  // of this node on the interface
-	Via       network.MAC // see Target; zero if packets go to Router
+	Source    netip.Addr   // of this node on the interface
+	Subnet    netip.Prefix // of the clients for which the attempt stands
+	Via       network.MAC  // see Target; zero if packets go to Router
 	Router    netip.Addr
 	Ports     Ports
 	Steered   bool // see Target

@@ -49,7 +49,7 @@ func (s *subject) inconclusive() bool {
 func (s *subject) report() Report {
 	switch {
 	case !s.Ports.Any() || s.found.verdict == v1beta1.ResultNotFound || s.Ask && s.awaited(&s.found):
-		return Report{Verdict: s.found.verdict, Began: s.found.since}
+		return Report{Verdict: s.found.verdict, Port: s.Ports.TCP[0], Began: s.found.since}
 	case s.returned && s.awaited(&s.connected) && s.connected.contradicted == 0:
 		// If the router uses only one path, further attempts show no more.
 		return Report{Verdict: v1beta1.ResultSkipped, Reason: v1beta1.AttemptReturned}

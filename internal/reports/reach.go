@@ -27,60 +27,103 @@ type Reach struct {
 	Since  time.Time // when the first node had a result of this kind
 	// Reached are the nodes that have nothing to complain about, Failed the others.
 	Reached, Failed []string
+	// Way is how the nodes in Failed have tried the address; without any, how the others have.
+	Way Way
+}
+
+// Way says for which clients a result stands. Speakers of earlier versions do not report it.
+type Way struct {
+	Subnets []string // from which nodes have tried the address, sorted
+	Routers []string // through which they have, sorted
+}
+
+// WayOf returns the way of attempts.
+func WayOf(all ...*v1beta1.Attempt) (w Way) {
+	add := func(sorted []string, s string) []string {
+		if i, found := slices.BinarySearch(sorted, s); !found && s != "" {
+			return slices.Insert(sorted, i, s)
+		}
+		return sorted
+	}
+	for _, a := range all {
+		w.Subnets, w.Routers = add(w.Subnets, a.Subnet), add(w.Routers, a.Router)
+	}
+	return w
+}
+
+// String returns "in 192.0.2.0/24" or "through router 192.0.2.1". It is empty if the way is not known.
+func (w Way) String() string {
+	switch {
+	case len(w.Routers) > 1:
+		return "through routers " + text.First(w.Routers, 3)
+	case len(w.Routers) == 1:
+		return "through router " + w.Routers[0]
+	case len(w.Subnets) > 0:
+		return "in " + text.First(w.Subnets, 3)
+	}
+	return ""
+}
+
+// Answers says whom an address answers that was reached on this way.
+func (w Way) Answers() string {
+	switch {
+	case len(w.Routers) > 0:
+		return "answers " + w.String()
+	case len(w.Subnets) > 0:
+		return "answers clients " + w.String()
+	}
+	return "answers other nodes"
 }
 
 // ReachOf combines the attempts at one address of a Service.
 func ReachOf(all []Attempt) (r Reach) {
 	results := map[v1beta1.AttemptResult]bool{}
-	reasons := map[v1beta1.AttemptResult]v1beta1.AttemptReason{}
-	var good, bad time.Time
-	first := func(at *time.Time, since time.Time) {
-		if at.IsZero() || since.Before(*at) {
-			*at = since
-		}
-	}
+	var reached, failed []*v1beta1.Attempt
 	for _, a := range all {
-		if a.State != Current || a.Result == v1beta1.ResultSkipped {
+		switch {
+		case a.State != Current || a.Result == v1beta1.ResultSkipped:
 			continue
+		case a.Result == v1beta1.ResultReached || a.Result == v1beta1.ResultFound:
+			r.Reached, reached = append(r.Reached, a.Node), append(reached, a.Attempt)
+		default:
+			r.Failed, failed = append(r.Failed, a.Node), append(failed, a.Attempt)
 		}
 		results[a.Result] = true
-		reasons[a.Result] = max(reasons[a.Result], a.Reason)
-		r.Port = max(r.Port, a.Port)
-		if a.Result == v1beta1.ResultReached || a.Result == v1beta1.ResultFound {
-			r.Reached = append(r.Reached, a.Node)
-			first(&good, a.Since.Time)
-		} else {
-			r.Failed = append(r.Failed, a.Node)
-			first(&bad, a.Since.Time)
-		}
 	}
 	slices.Sort(r.Reached)
 	slices.Sort(r.Failed)
+	decisive := failed
 	switch {
-	case len(r.Failed) == 0 && results[v1beta1.ResultReached]:
-		r.Result, r.Since = v1beta1.ResultReached, good
-	case len(r.Failed) == 0 && len(r.Reached) > 0:
-		r.Result, r.Since = v1beta1.ResultFound, good
-	case len(r.Failed) == 0:
+	case len(failed) == 0 && results[v1beta1.ResultReached]:
+		r.Result = v1beta1.ResultReached
+		decisive = slices.DeleteFunc(reached, func(a *v1beta1.Attempt) bool { return a.Result != r.Result })
+	case len(failed) == 0 && len(reached) > 0:
+		r.Result, decisive = v1beta1.ResultFound, reached
+	case len(failed) == 0:
 	case len(results) == 1:
-		for result := range results {
-			r.Result, r.Since = result, bad
-		}
-	case len(r.Reached) == 0 && !results[v1beta1.ResultPartly]:
-		r.Result, r.Since = v1beta1.ResultNoAnswer, bad
+		r.Result = failed[0].Result
+	case len(reached) == 0 && !results[v1beta1.ResultPartly]:
+		r.Result = v1beta1.ResultNoAnswer
 	default:
-		r.Result, r.Since = v1beta1.ResultPartly, bad
+		r.Result = v1beta1.ResultPartly
 	}
-	r.Reason = reasons[r.Result]
+	for _, a := range decisive {
+		r.Port, r.Reason = max(r.Port, a.Port), max(r.Reason, a.Reason) // the order of nodes must not matter
+		if r.Since.IsZero() || a.Since.Time.Before(r.Since) {
+			r.Since = a.Since.Time
+		}
+	}
+	r.Way = WayOf(decisive...)
 	return r
 }
 
 // Describe returns what the attempts mean for clients of an address.
 func (r Reach) Describe(addr string) string {
 	port := fmt.Sprintf("connections to port %d", r.Port)
+	failed := strings.TrimSpace(Nodes(r.Failed) + " " + r.Way.String())
 	switch r.Result {
 	case v1beta1.ResultReached:
-		return addr + " answers other nodes"
+		return addr + " " + r.Way.Answers()
 	case v1beta1.ResultFound:
 		if r.Reason == v1beta1.AttemptPortsLeft {
 			return fmt.Sprintf("%s refuses %s, but may work at ports that other nodes do not try", addr, port)
@@ -88,11 +131,11 @@ func (r Reach) Describe(addr string) string {
 		return addr + " is found by other nodes, which cannot try its ports"
 	case v1beta1.ResultPartly:
 		if len(r.Reached) > 0 {
-			return fmt.Sprintf("%s does not answer all %s from %s, but those from %s", addr, port, Nodes(r.Failed), Nodes(r.Reached))
+			return fmt.Sprintf("%s does not answer all %s from %s, but those from %s", addr, port, failed, Nodes(r.Reached))
 		}
 		return fmt.Sprintf("%s answers only some %s", addr, port)
 	case v1beta1.ResultNoAnswer:
-		return fmt.Sprintf("%s does not answer %s from %s", addr, port, Nodes(r.Failed))
+		return fmt.Sprintf("%s does not answer %s from %s", addr, port, failed)
 	case v1beta1.ResultRefused:
 		return fmt.Sprintf("%s refuses %s: no pod listens at its target port", addr, port)
 	case v1beta1.ResultNotFound:
@@ -100,7 +143,7 @@ func (r Reach) Describe(addr string) string {
 		if strings.Contains(addr, ":") {
 			protocol = "NDP"
 		}
-		return fmt.Sprintf("nobody answers %s requests for %s from %s", protocol, addr, Nodes(r.Failed))
+		return fmt.Sprintf("nobody answers %s requests for %s from %s", protocol, addr, failed)
 	case "":
 		return addr + " was not tried by other nodes"
 	}
@@ -121,6 +164,9 @@ func (r Reach) Why(announcements []Announcement) string {
 		}
 	}
 	switch {
+	case r.Result == v1beta1.ResultNoAnswer && len(r.Way.Routers) > 0:
+		return "the router's firewall may admit only connections from outside: try a client there, " +
+			"and if that works, let the firewall admit the nodes"
 	case r.Result != v1beta1.ResultNotFound:
 		return ""
 	case owner == "":

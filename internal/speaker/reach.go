@@ -212,25 +212,33 @@ func (r *reachPart) whySkipped(key reach.Key) v1beta1.AttemptReason {
 // results returns all attempts for the API. Those without a verdict yet have no Result.
 func (r *reachPart) results() (out []v1beta1.Attempt) {
 	reports := r.driver.Reports()
-	add := func(key reach.Key, a reach.Attempt, report reach.Report) {
-		out = append(out, v1beta1.Attempt{
-			Namespace: key.Service.Namespace, Name: key.Service.Name, Address: key.Addr.String(),
-			Port: int32(report.Port), Result: report.Verdict, Reason: report.Reason,
-			Since: metav1.NewMicroTime(report.Began), Request: a.Request,
-		})
-	}
 	for key, a := range r.wish {
 		if key.Service.Namespace != "" { // else see newcomers
-			add(key, a, reports[key])
+			out = append(out, reportedAttempt(key, a, reports[key]))
 		}
 	}
 	for addr := range r.request.addrs {
 		for _, service := range r.state.Holders[addr] {
 			if key := (reach.Key{Service: service, Addr: addr}); r.wish[key] == (reach.Attempt{}) {
 				skipped := reach.Report{Verdict: v1beta1.ResultSkipped, Reason: r.whySkipped(key)}
-				add(key, reach.Attempt{Request: r.request.id}, skipped)
+				out = append(out, reportedAttempt(key, reach.Attempt{Request: r.request.id}, skipped))
 			}
 		}
+	}
+	return out
+}
+
+// reportedAttempt returns an attempt as the API shows it.
+func reportedAttempt(key reach.Key, a reach.Attempt, report reach.Report) v1beta1.Attempt {
+	out := v1beta1.Attempt{
+		Namespace: key.Service.Namespace, Name: key.Service.Name, Address: key.Addr.String(), Port: int32(report.Port),
+		Result: report.Verdict, Reason: report.Reason, Since: metav1.NewMicroTime(report.Began), Request: a.Request,
+	}
+	if a.Subnet.IsValid() {
+		out.Subnet = a.Subnet.String()
+	}
+	if a.Router.IsValid() {
+		out.Router = a.Router.String()
 	}
 	return out
 }

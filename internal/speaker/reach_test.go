@@ -89,6 +89,11 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		if got, want := driver.tries(), strings.Join([]string{"dns:0" + n2, "internal:0" + n2, "open:80" + n2, "web:80" + n2}, ", "); got != want {
 			t.Errorf("n1 tries %s, want %s", got, want)
 		}
+		for _, a := range w.loop.reach.results() {
+			if a.Subnet != "192.0.2.0/24" || a.Router != "" {
+				t.Errorf("n1 reports another way: %+v", a)
+			}
+		}
 		w.ring.become(nil) // n1 is alone, and owns what it can serve
 		time.Sleep(time.Minute)
 		synctest.Wait()

@@ -115,7 +115,7 @@ func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.At
 			onLink := session.Address.Is4() == addr.Is4() && subnetWith(own, session.Address).IsValid()
 			if onLink && own.Address(addr.Is4()).IsValid() {
 				w = way{attemptOn(own, addr), r.state.Holders[addr], r.mayWitness(addr)}
-				w.Router = session.Address
+				w.Router, w.Subnet = session.Address, subnetWith(own, session.Address)
 				return w, ""
 			}
 		}
@@ -125,7 +125,11 @@ func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.At
 
 // attemptOn returns the part of an attempt that follows from this node's interface.
 func attemptOn(own network.Interface, addr netip.Addr) reach.Attempt {
-	return reach.Attempt{Interface: own.Name, Source: own.Address(addr.Is4()), Ask: subnetWith(own, addr).IsValid()}
+	a := reach.Attempt{Interface: own.Name, Source: own.Address(addr.Is4()), Subnet: subnetWith(own, addr)}
+	if a.Ask = a.Subnet.IsValid(); !a.Ask {
+		a.Subnet = subnetWith(own, a.Source)
+	}
+	return a
 }
 
 // subnetWith returns the subnet of an interface that contains an address, or the zero Prefix.

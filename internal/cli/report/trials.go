@@ -21,6 +21,8 @@ type Trial struct {
 	Service string                `json:"service"`
 	Address string                `json:"address"`
 	Port    int32                 `json:"port,omitempty"`
+	Subnet  string                `json:"subnet,omitempty"`
+	Router  string                `json:"router,omitempty"`
 	Result  v1beta1.AttemptResult `json:"result"`
 	Reason  v1beta1.AttemptReason `json:"reason,omitempty"`
 	Nodes   []string              `json:"nodes"` // with this result
@@ -98,7 +100,7 @@ func trialsOf(h holding, byNode map[string]v1beta1.Attempt) (out []Trial) {
 		if _, known := index[a]; !known {
 			index[a] = len(out)
 			out = append(out, Trial{Service: h.service, Address: h.addr.String(), Port: a.Port,
-				Result: a.Result, Reason: a.Reason})
+				Subnet: a.Subnet, Router: a.Router, Result: a.Result, Reason: a.Reason})
 		}
 		out[index[a]].Nodes = append(out[index[a]].Nodes, node)
 	}
@@ -152,6 +154,13 @@ var reasonTexts = map[v1beta1.AttemptReason]string{
 // cell describes the result for people.
 func (t Trial) cell() Cell {
 	cell := Cell{cmp.Or(reasonTexts[t.Reason], trialTexts[t.Result], string(t.Result)), Good}
+	switch way := reports.WayOf(&v1beta1.Attempt{Subnet: t.Subnet, Router: t.Router}); {
+	case t.Result == v1beta1.ResultReached:
+		cell.Text += ": " + way.Answers()
+	case t.Result == v1beta1.ResultSkipped || t.Reason != "" || way.String() == "":
+	default:
+		cell.Text += " (tried " + way.String() + ")"
+	}
 	switch {
 	case t.Result == v1beta1.ResultSkipped:
 		cell.Tone = Plain
