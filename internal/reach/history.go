@@ -12,6 +12,9 @@ type Verdict = v1beta1.AttemptResult
 // Unknown means that there were too few attempts.
 const Unknown Verdict = ""
 
+// stalled is the Verdict for Result.Stalled. It is reported as Partly, with a reason.
+const stalled Verdict = "Stalled"
+
 // good reports whether clients have nothing to complain about.
 func good(v Verdict) bool { return v == v1beta1.ResultReached || v == v1beta1.ResultFound }
 
@@ -53,6 +56,8 @@ func verdictOf(r Result) Verdict {
 	switch {
 	case r == Result{}:
 		return Unknown
+	case r.Stalled:
+		return stalled
 	case r.Refused+r.Silent == 0:
 		return v1beta1.ResultReached
 	case r.Answered > 0:

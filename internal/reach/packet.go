@@ -95,6 +95,9 @@ func parse(frame []byte) (s segment, ok bool) {
 	return s, true
 }
 
+// sender returns the source of an Ethernet frame.
+func sender(frame []byte) network.MAC { return network.MAC(frame[6:]) }
+
 // sum adds 16-bit words for the Internet checksum (RFC 1071). The length of b is even.
 func sum(start uint32, b []byte) uint32 {
 	for ; len(b) > 1; b = b[2:] {

@@ -242,7 +242,7 @@ func (p *Prober) connectionsDue(now time.Time) map[link][]trial {
 		s := p.subjects[k]
 		on := link{s.Interface, k.Addr.Is4()}
 		target := Target{Source: s.Source, Via: s.Via, Addr: k.Addr, Port: cmp.Or(s.answering, s.Ports.TCP[0]),
-			Flows: s.connected.flows(), Steered: s.Steered}
+			Flows: s.connected.flows(), Steered: s.Steered, Routed: s.Router.IsValid()}
 		out[on] = append(out[on], trial{k, target, s.Router, s.Ports})
 	}
 	return out

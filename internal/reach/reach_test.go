@@ -55,7 +55,7 @@ func TestConnectionsAreTriedButNeverMade(t *testing.T) {
 		began := time.Now()
 		got, err := Connect(ifi, []Target{target, closed})
 		check(t, err)
-		if want := "[{20 0 0} {0 20 0}]"; fmt.Sprint(got) != want {
+		if want := "[{20 0 0 false} {0 20 0 false}]"; fmt.Sprint(got) != want {
 			t.Errorf("%s: %v, want %s", addr, got, want)
 		}
 		if took := time.Since(began); took > patience[2] {
@@ -63,7 +63,7 @@ func TestConnectionsAreTriedButNeverMade(t *testing.T) {
 		}
 		got, err = Connect(ifi, []Target{unknown})
 		check(t, err)
-		if want := "[{0 0 20}]"; fmt.Sprint(got) != want {
+		if want := "[{0 0 20 false}]"; fmt.Sprint(got) != want {
 			t.Errorf("%s: %v, want %s", other, got, want)
 		}
 	}
@@ -78,10 +78,11 @@ func TestConnectionsAreTriedButNeverMade(t *testing.T) {
 func TestFlowsThatComeBackAreNotCounted(t *testing.T) {
 	a, b := netip.MustParseAddrPort("192.0.2.1:50000"), netip.MustParseAddrPort("192.0.2.100:80")
 	f := flow{Result: &Result{}, syn: segment{from: a, to: b, sequence: 7, flags: flagSYN}}
-	if f.receive(segment{from: b, to: a, answer: 9, flags: flagSYN | flagACK}); f.ended {
+	f.send(f.syn, network.MAC{2})
+	if f.receive(segment{from: b, to: a, answer: 9, flags: flagSYN | flagACK}, f.to); !f.waiting {
 		t.Error("the answer to an earlier attempt counts")
 	}
-	if f.receive(f.syn); !f.ended || *f.Result != (Result{}) {
+	if f.receive(f.syn, f.to); f.waiting || *f.Result != (Result{}) {
 		t.Errorf("%+v", f)
 	}
 }

@@ -130,8 +130,13 @@ func (r Reach) Describe(addr string) string {
 		}
 		return addr + " is found by other nodes, which cannot try its ports"
 	case v1beta1.ResultPartly:
+		if r.Reason == v1beta1.AttemptRouterDrops {
+			clients := strings.TrimSpace("clients " + Way{Subnets: r.Way.Subnets}.String())
+			return fmt.Sprintf("%s %s, but connections of %s hang", addr, r.Way.Answers(), clients)
+		}
 		if len(r.Reached) > 0 {
-			return fmt.Sprintf("%s does not answer all %s from %s, but those from %s", addr, port, failed, Nodes(r.Reached))
+			return fmt.Sprintf("%s does not answer all %s from %s, but those from %s",
+				addr, port, failed, Nodes(r.Reached))
 		}
 		return fmt.Sprintf("%s answers only some %s", addr, port)
 	case v1beta1.ResultNoAnswer:
@@ -153,6 +158,10 @@ func (r Reach) Describe(addr string) string {
 // Why returns why clients do not reach the address, as far as Herald sees it: from what its nodes report, or from how it is announced. It is empty if
 // that is unknown.
 func (r Reach) Why(announcements []Announcement) string {
+	if r.Reason == v1beta1.AttemptRouterDrops {
+		return "answers to the nodes' subnet bypass the router, and its firewall drops the client's next packet: " +
+			"let it accept packets to the pool without a state"
+	}
 	owner := ""
 	for _, a := range announcements {
 		switch {

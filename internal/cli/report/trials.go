@@ -149,6 +149,7 @@ var reasonTexts = map[v1beta1.AttemptReason]string{
 	v1beta1.AttemptNoPort:       "not tried: it has no TCP port that a node may try",
 	v1beta1.AttemptReturned:     "not tried: the router sends the connections back to this node",
 	v1beta1.AttemptPortsLeft:    "not known: refuses connections, but may work at ports that nodes do not try",
+	v1beta1.AttemptRouterDrops:  "answers, but the router's firewall drops packets of clients in the nodes' subnet",
 }
 
 // cell describes the result for people.
