@@ -67,13 +67,35 @@ type Attempt struct {
 	// +optional
 	Port int32 `json:"port,omitempty"`
 
+	// subnet from which the node tries the address. The result stands for clients in it.
+	//
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Subnet string `json:"subnet,omitempty"`
+
+	// router is the address of the BGP peer through which the node tries the address. Omitted if the node sends its
+	// packets directly to the owner.
+	//
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Router string `json:"router,omitempty"`
+
 	// result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
 	// "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-	// somebody does, and no port was tried. "Skipped": the node announces the address itself, or shares no network with
-	// the node that does. Later versions may add results.
+	// somebody does, and no port was tried, or the reason says more. "Skipped": the node cannot try the address. Later
+	// versions may add results.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	Result AttemptResult `json:"result"`
+
+	// reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
+	// or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
+	// the Service has ports that were not tried. For "Partly": "RouterDrops" if answers bypass the router, and it drops
+	// the next packet of each connection. Later versions may add reasons.
+	//
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Reason AttemptReason `json:"reason,omitempty"`
 
 	// since is when the result began, by the clock of the node. Omitted until there is one.
 	//
@@ -100,6 +122,27 @@ const (
 	ResultFound    AttemptResult = "Found"
 	ResultSkipped  AttemptResult = "Skipped"
 )
+
+// AttemptReason says more about an AttemptResult.
+type AttemptReason string
+
+// The reasons of ResultSkipped.
+const (
+	AttemptOwner        AttemptReason = "Owner"        // the node announces the address itself
+	AttemptNotAnnounced AttemptReason = "NotAnnounced" // no node announces it for the Service
+	AttemptOtherNetwork AttemptReason = "OtherNetwork" // the node shares no subnet with the owner where it is announced
+	AttemptNoRouter     AttemptReason = "NoRouter"     // the node has no BGP session of its family on one of its links
+	AttemptNoPort       AttemptReason = "NoPort"       // no port may be tried, and no host asks for it by ARP or NDP
+	AttemptReturned     AttemptReason = "Returned"     // the router sends the node's connections back to it
+)
+
+// AttemptPortsLeft is a reason of ResultFound: TCP ports refuse connections, but the Service has ports that were not
+// tried. It is no result of its own, because earlier versions take results that they do not know for faults.
+const AttemptPortsLeft AttemptReason = "PortsLeft"
+
+// AttemptRouterDrops is a reason of ResultPartly: answers to clients in the node's subnet bypass the router, and its
+// stateful firewall drops their next packet.
+const AttemptRouterDrops AttemptReason = "RouterDrops"
 
 // Announcement is the announcement of one address of one Service, or the report that no node announces it.
 type Announcement struct {

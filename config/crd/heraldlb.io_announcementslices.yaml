@@ -144,6 +144,14 @@ spec:
                     Omitted if it only asks who has the address.
                   format: int32
                   type: integer
+                reason:
+                  description: |-
+                    reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
+                    or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
+                    the Service has ports that were not tried. For "Partly": "RouterDrops" if answers bypass the router, and it drops
+                    the next packet of each connection. Later versions may add reasons.
+                  maxLength: 64
+                  type: string
                 request:
                   description: request is that of "heraldctl test" which the result
                     answers, if there was one.
@@ -153,14 +161,25 @@ spec:
                   description: |-
                     result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
                     "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-                    somebody does, and no port was tried. "Skipped": the node announces the address itself, or shares no network with
-                    the node that does. Later versions may add results.
+                    somebody does, and no port was tried, or the reason says more. "Skipped": the node cannot try the address. Later
+                    versions may add results.
+                  maxLength: 64
+                  type: string
+                router:
+                  description: |-
+                    router is the address of the BGP peer through which the node tries the address. Omitted if the node sends its
+                    packets directly to the owner.
                   maxLength: 64
                   type: string
                 since:
                   description: since is when the result began, by the clock of the
                     node. Omitted until there is one.
                   format: date-time
+                  type: string
+                subnet:
+                  description: subnet from which the node tries the address. The result
+                    stands for clients in it.
+                  maxLength: 64
                   type: string
               required:
               - address

@@ -12,6 +12,9 @@ type Verdict = v1beta1.AttemptResult
 // Unknown means that there were too few attempts.
 const Unknown Verdict = ""
 
+// stalled is the Verdict for Result.Stalled. It is reported as Partly, with a reason.
+const stalled Verdict = "Stalled"
+
 // good reports whether clients have nothing to complain about.
 func good(v Verdict) bool { return v == v1beta1.ResultReached || v == v1beta1.ResultFound }
 
@@ -53,6 +56,8 @@ func verdictOf(r Result) Verdict {
 	switch {
 	case r == Result{}:
 		return Unknown
+	case r.Stalled:
+		return stalled
 	case r.Refused+r.Silent == 0:
 		return v1beta1.ResultReached
 	case r.Answered > 0:
@@ -63,8 +68,8 @@ func verdictOf(r Result) Verdict {
 	return v1beta1.ResultRefused
 }
 
-// add adds the verdict of an attempt, and reports whether the common verdict has changed.
-func (h *history) add(v Verdict, now time.Time) (changed bool) {
+// add adds the verdict of an attempt.
+func (h *history) add(v Verdict, now time.Time) {
 	if v == h.verdict {
 		h.contradicted = 0
 	} else if v != Unknown {
@@ -81,7 +86,7 @@ func (h *history) add(v Verdict, now time.Time) (changed bool) {
 			needed = toAcquit
 		}
 		if h.contradicted >= needed || h.verdict == Unknown && good(v) {
-			h.verdict, h.since, h.contradicted, changed = v, now, 0, true
+			h.verdict, h.since, h.contradicted = v, now, 0
 		}
 	}
 	switch {
@@ -92,5 +97,4 @@ func (h *history) add(v Verdict, now time.Time) (changed bool) {
 	default:
 		h.next = now.Add(faulty)
 	}
-	return changed
 }

@@ -90,7 +90,8 @@ func newFake(n int) (*Prober, *fakeLink, map[Key]Attempt) {
 	p.connect, p.ask = l.connect, l.ask
 	wish, addr := map[Key]Attempt{}, netip.MustParseAddr("192.0.2.1")
 	for i := range n {
-		wish[Key{types.NamespacedName{Name: fmt.Sprint("web-", i)}, addr}] = Attempt{Interface: "eth0", Port: 80, Ask: true}
+		key := Key{types.NamespacedName{Name: fmt.Sprint("web-", i)}, addr}
+		wish[key] = Attempt{Interface: "eth0", Ports: PortsOf([]uint16{80}, 1), Ask: true}
 		addr = addr.Next()
 	}
 	return p, l, wish
@@ -164,6 +165,25 @@ func TestInterfaceThatIsGoneSaysNothingAboutAddresses(t *testing.T) {
 		p.Set(nil, time.Second)
 		if n := len(p.Reports()); n > 0 {
 			t.Errorf("%d addresses are reported that are no longer tried", n)
+		}
+	})
+}
+
+func TestVerdictCountsOnlyForItsWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, _, wish := newFake(1)
+		go p.Run(t.Context())
+		p.Set(wish, time.Second)
+		time.Sleep(usual)
+		for key, a := range wish {
+			a.Via = network.MAC{4}
+			if p.Set(map[Key]Attempt{key: a}, time.Second); len(p.Reports()) != 1 {
+				t.Error("the address has moved on its network, and the verdict is gone")
+			}
+			a.Interface = "eth1"
+			if p.Set(map[Key]Attempt{key: a}, time.Second); len(p.Reports()) != 0 {
+				t.Error("the address has moved to another network, and the verdict stays")
+			}
 		}
 	})
 }

@@ -121,24 +121,24 @@ func (d *diagnosis) update(c *changes) time.Time {
 	}
 	d.busy = true
 	svc := d.state.Services[next]
-	w := way{entries: d.entries(), local: !svc.IPv4.Anywhere && !svc.IPv6.Anywhere}
-	go func() { d.done <- finding{next, d.diagnose(next, w)} }()
+	through := passage{entries: d.entries(), local: !svc.IPv4.Anywhere && !svc.IPv6.Anywhere}
+	go func() { d.done <- finding{next, d.diagnose(next, through)} }()
 	return time.Time{}
 }
 
-// way is what the traffic of a Service passes on this node. Only that can be the cause of its failure.
-type way struct {
+// passage is what the traffic of a Service passes on this node. Only that can be the cause of its failure.
+type passage struct {
 	entries []string // the interfaces on which requests arrive
 	local   bool     // the node forwards requests only to its own pods
 }
 
 // diagnose looks at what Herald can see on this node: the service proxy, the way to the pods, and a setting of bridges.
-func (d *diagnosis) diagnose(key types.NamespacedName, w way) (why reasons) {
+func (d *diagnosis) diagnose(key types.NamespacedName, through passage) (why reasons) {
 	if health := d.servicePath(); health == kubeproxy.Silent || health == kubeproxy.Unhealthy {
 		text := "the service proxy of node " + d.node + " does not work: check kube-proxy there"
 		return reasons{text, text}
 	}
-	four, six := d.unreachablePods(key, w)
+	four, six := d.unreachablePods(key, through)
 	if len(four)+len(six) > 0 {
 		const format = "node %s does not reach the pods on %s: " +
 			"check the network plugin, firewalls, and whether NetworkPolicies admit the nodes"
@@ -150,11 +150,11 @@ func (d *diagnosis) diagnose(key types.NamespacedName, w way) (why reasons) {
 		}
 		return why
 	}
-	if w.local { // a bridge loses only packets that are forwarded to other nodes
+	if through.local { // a bridge loses only packets that are forwarded to other nodes
 		return why
 	}
 	const format = "%s of node %s is a bridge whose packets also pass the IP firewall: set net.bridge.%s to 0"
-	for _, name := range w.entries {
+	for _, name := range through.entries {
 		if filtersBridge(name, "iptables") {
 			why.v4 = fmt.Sprintf(format, name, d.node, "bridge-nf-call-iptables")
 		}
@@ -166,14 +166,14 @@ func (d *diagnosis) diagnose(key types.NamespacedName, w way) (why reasons) {
 }
 
 // unreachablePods returns the nodes on which no pod of a Service answers this node, by IPv4 and by IPv6.
-func (d *diagnosis) unreachablePods(key types.NamespacedName, w way) (four, six []string) {
+func (d *diagnosis) unreachablePods(key types.NamespacedName, through passage) (four, six []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), diagnoseTimeout)
 	defer cancel()
 	pods, err := d.pods(ctx, key)
 	if err != nil {
 		return nil, nil // the next attempt may succeed
 	}
-	pods = slices.DeleteFunc(pods, func(p kube.Pod) bool { return w.local && p.Node != d.node })
+	pods = slices.DeleteFunc(pods, func(p kube.Pod) bool { return through.local && p.Node != d.node })
 	type side struct {
 		node string
 		v4   bool

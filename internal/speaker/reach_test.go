@@ -50,7 +50,7 @@ func (f *fakeReach) tries() string {
 	defer f.mu.Unlock()
 	var all []string
 	for key, a := range f.wish {
-		all = append(all, fmt.Sprint(key.Service.Name, ":", a.Port, " of ", a.Via))
+		all = append(all, fmt.Sprint(key.Service.Name, ":", a.Ports.TCP[0], " of ", a.Via))
 	}
 	slices.Sort(all)
 	return strings.Join(all, ", ")
@@ -67,7 +67,9 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		}
 		serve := func(name, addr string, port uint16, clients ...string) {
 			svc := anywhere(addr)
-			svc.TCPPort = port
+			if port != 0 {
+				svc.TCPPorts = []uint16{port}
+			}
 			for _, c := range clients {
 				svc.Clients = append(svc.Clients, netip.MustParsePrefix(c))
 			}
@@ -87,11 +89,51 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		if got, want := driver.tries(), strings.Join([]string{"dns:0" + n2, "internal:0" + n2, "open:80" + n2, "web:80" + n2}, ", "); got != want {
 			t.Errorf("n1 tries %s, want %s", got, want)
 		}
+		for _, a := range w.loop.reach.results() {
+			if a.Subnet != "192.0.2.0/24" || a.Router != "" {
+				t.Errorf("n1 reports another way: %+v", a)
+			}
+		}
 		w.ring.become(nil) // n1 is alone, and owns what it can serve
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if got := driver.tries(); got != "" {
 			t.Errorf("a single node tries %s", got)
+		}
+	})
+}
+
+// The owner n2 shares eth0 with n1 only, and dmz0 with many other nodes. It has no address on lan0.
+func TestAddressIsTriedOnlyWhereItIsAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		driver := &fakeReach{}
+		w := newWorldWith(t, func(l *Loop) { l.TryAddresses(driver) })
+		eth0, dmz0 := on("eth0", "192.0.2.0/24"), on("dmz0", "10.0.0.0/24")
+		eth0.MAC = network.MAC{2, 0, 0, 0, 0, 2}
+		members := []gossip.Member{alive("n2", dmz0, eth0, on("lan0"))}
+		for i := 3; i < 100; i++ {
+			members = append(members, alive(fmt.Sprint("n", i), dmz0))
+		}
+		web := anywhere("192.0.2.100")
+		web.TCPPorts = []uint16{80}
+		w.serve("web", web)
+		w.ring.become(nil, members...)
+		w.ring.hear("n2", "192.0.2.100")
+		for _, c := range []struct{ announced, want string }{
+			{"lan0", ""},
+			{"eth0", "web:80 of 02:00:00:00:00:02"},
+			{"dmz0", ""},
+		} {
+			w.advertise(v1beta1.L2AdvertisementSpec{Interfaces: []string{c.announced}})
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if got := driver.tries(); got != c.want {
+				t.Errorf("it is announced on %s, and n1 tries %q, want %q", c.announced, got, c.want)
+			}
+		}
+		why := w.loop.reach.whySkipped(reach.Key{Service: key("web"), Addr: netip.MustParseAddr("192.0.2.100")})
+		if why != v1beta1.AttemptOtherNetwork {
+			t.Errorf("the reason is %q", why)
 		}
 	})
 }
@@ -157,7 +199,7 @@ func TestNodeThatHasJustStartedTakesPartOnceAnotherReachesServicesThroughIt(t *t
 		driver := &fakeReach{changed: make(chan struct{}, 1)}
 		w := newWorldWith(t, func(l *Loop) { l.TryAddresses(driver) })
 		web := anywhere("192.0.2.100")
-		web.TCPPort = 80
+		web.TCPPorts = []uint16{80}
 		w.serve("web", web)
 		n2 := alive("n2", on("eth0", "192.0.2.0/24"))
 		n2.Health.ServicePathDown = true
