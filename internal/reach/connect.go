@@ -77,7 +77,8 @@ func (f *flow) receive(s segment, from network.MAC) {
 	switch {
 	case !f.waiting:
 	case s.from == f.syn.from && s.to == f.syn.to: // see Result
-		f.waiting = false
+		// Nobody chooses this node for other flows. The owner has no rule for them, and sends them to an earlier owner.
+		f.waiting = !f.Routed && !f.Steered
 	case s.from != f.syn.to || s.to != f.syn.from:
 	case f.sent.flags == flagACK:
 		f.reset = s.flags&flagRST != 0 && s.sequence == f.sent.answer

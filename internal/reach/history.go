@@ -40,6 +40,7 @@ type history struct {
 	since        time.Time
 	last         Verdict // of the attempts that contradict verdict
 	contradicted int     // how many there were in a row
+	fruitless    int     // how many attempts in a row have shown nothing
 	next         time.Time
 }
 
@@ -70,6 +71,12 @@ func verdictOf(r Result) Verdict {
 
 // add adds the verdict of an attempt.
 func (h *history) add(v Verdict, now time.Time) {
+	if h.fruitless++; v != Unknown {
+		h.fruitless = 0
+	}
+	if h.fruitless >= toCondemn { // the verdict is out of date
+		h.verdict, h.since = Unknown, time.Time{}
+	}
 	if v == h.verdict {
 		h.contradicted = 0
 	} else if v != Unknown {

@@ -35,6 +35,8 @@ func TestVerdicts(t *testing.T) {
 		{"it is mended", ".xxx..", v1beta1.ResultReached, 30 * time.Second},
 		{"one good attempt proves little", ".~~~.~", v1beta1.ResultPartly, 30 * time.Second},
 		{"the connections came back to this node", "xx?", Unknown, 10 * time.Second},
+		{"they came back by chance", ".??.??", v1beta1.ResultReached, time.Minute},
+		{"the router has sent them back for a while", ".???", Unknown, 30 * time.Second},
 	} {
 		var h history
 		now := time.Unix(0, 0)

@@ -77,11 +77,15 @@ func TestConnectionsAreTriedButNeverMade(t *testing.T) {
 // A router or the owner can choose this node to serve the connection. The frame then comes back.
 func TestFlowsThatComeBackAreNotCounted(t *testing.T) {
 	a, b := netip.MustParseAddrPort("192.0.2.1:50000"), netip.MustParseAddrPort("192.0.2.100:80")
-	f := flow{Result: &Result{}, syn: segment{from: a, to: b, sequence: 7, flags: flagSYN}}
+	f := flow{Target: &Target{}, Result: &Result{}, syn: segment{from: a, to: b, sequence: 7, flags: flagSYN}}
 	f.send(f.syn, network.MAC{2})
 	if f.receive(segment{from: b, to: a, answer: 9, flags: flagSYN | flagACK}, f.to); !f.waiting {
 		t.Error("the answer to an earlier attempt counts")
 	}
+	if f.receive(f.syn, f.to); !f.waiting {
+		t.Error("an owner that has no rule for the flow sends it back, and this does not count as silence")
+	}
+	f.Routed = true
 	if f.receive(f.syn, f.to); f.waiting || *f.Result != (Result{}) {
 		t.Errorf("%+v", f)
 	}
