@@ -55,4 +55,11 @@ func TestManyServicesAreTested(t *testing.T) {
 	if out := test(3); !strings.Contains(out, broken) || strings.Count(out, "default/") != strings.Count(out, broken) {
 		t.Errorf("want %s, and no other Service", broken)
 	}
+
+	createServices(t, name, "missing", n+1, 1, works)
+	createServices(t, name, name, n+2, 1, works, func(svc *corev1.Service) { svc.Spec.Selector["app"] = "missing" })
+	waiting, empty := fmt.Sprintf("%s-%03d", name, n+1), fmt.Sprintf("%s-%03d", name, n+2)
+	waitForAnnouncedCondition(t, empty, "False", "NoEndpoints", "")
+	ctl.expect(t, 3, "test tested-000 "+waiting, "has no address")
+	ctl.expect(t, 3, "test "+empty, "not announced")
 }

@@ -90,7 +90,7 @@ type Attempt struct {
 
 	// reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
 	// or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
-	// the Service has ports that were not tried. For "Partly": "RouterDrops" if answers bypass the router, and it drops
+	// the Service has ports that were not tried. For "Reached": "RouterDrops" if answers bypass the router, and it drops
 	// the next packet of each connection. Later versions may add reasons.
 	//
 	// +kubebuilder:validation:MaxLength=64
@@ -140,8 +140,8 @@ const (
 // tried. It is no result of its own, because earlier versions take results that they do not know for faults.
 const AttemptPortsLeft AttemptReason = "PortsLeft"
 
-// AttemptRouterDrops is a reason of ResultPartly: answers to clients in the node's subnet bypass the router, and its
-// stateful firewall drops their next packet.
+// AttemptRouterDrops is a reason of ResultReached: answers to clients in the node's subnet bypass the router, and its
+// stateful firewall drops their next packet. It is no fault, because that subnet may have no clients.
 const AttemptRouterDrops AttemptReason = "RouterDrops"
 
 // Announcement is the announcement of one address of one Service, or the report that no node announces it.

@@ -35,7 +35,7 @@ func (a *app) doctor() *cobra.Command {
 					return st.Absent && c.Verdict == report.VerdictUnknown // Herald's state is unknown because it has none
 				}))
 			})
-			return cmp.Or(err, attention(st.Verdict.NeedsAttention() || slices.ContainsFunc(checks, report.Check.NeedsAttention)))
+			return cmp.Or(err, attention(st.NeedsAttention() || slices.ContainsFunc(checks, report.Check.NeedsAttention)))
 		},
 	})
 }

@@ -19,7 +19,7 @@ func (a *app) status() *cobra.Command {
 		s = a.inNamespace(s)
 		st := report.StatusOf(s)
 		err := a.print(st, func(w io.Writer) { a.showStatus(w, s, st) })
-		return cmp.Or(err, attention(st.Verdict.NeedsAttention() || len(st.Findings) > 0 || !st.Known()))
+		return cmp.Or(err, attention(st.NeedsAttention()))
 	}))
 	cmd.Long = "Show whether Services are reachable, the causes if not, and the state of Herald. Exits with 3 if something needs attention, or if something could not be read."
 	return cmd

@@ -28,7 +28,7 @@ Each node asks for the address by ARP or NDP, and begins TCP connections, which 
 ten addresses per second. With many addresses, only failures are listed, unless you add -o wide.
 
 The request is the annotation ` + owner.AnnotationTest + ` on the Nodes. It is removed at the end.
-Exits with 3 if a node does not reach a Service.`,
+Exits with 3 if a node does not reach a Service, or if a Service is not announced.`,
 		Example:           "heraldctl test web",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.complete(serviceNames),
@@ -54,17 +54,19 @@ func tryAddresses(ctx context.Context, a *app, args []string, timeout time.Durat
 		return err
 	}
 	var addrs []netip.Addr
+	var waiting []report.Trial
+	if len(args) == 0 {
+		addrs, waiting = report.AddressesOf(a.inNamespace(s), "")
+	}
 	for _, arg := range args {
 		names, err := a.meanings(arg, s)
 		if err != nil {
 			return err
 		}
 		for _, name := range names {
-			addrs = append(addrs, report.AddressesOf(s, name)...)
+			has, waits := report.AddressesOf(s, name)
+			addrs, waiting = append(addrs, has...), append(waiting, waits...)
 		}
-	}
-	if len(args) == 0 {
-		addrs = report.AddressesOf(a.inNamespace(s), "")
 	}
 	if len(addrs) == 0 {
 		return errors.New("none of these Services has an address that Herald announces: see heraldctl status")
@@ -86,6 +88,7 @@ func tryAddresses(ctx context.Context, a *app, args []string, timeout time.Durat
 	if err != nil {
 		return err
 	}
+	results = append(waiting, results...) // failures are first
 	brief := len(addrs) > manyAddresses && a.format != formatWide
 	if err := a.print(results, func(w io.Writer) { printTrials(a, w, results, brief) }); err != nil {
 		return err

@@ -34,7 +34,7 @@ type Severity string
 const (
 	Error   Severity = "error"
 	Warning Severity = "warning"
-	// Note is a limit that only some users meet. heraldctl status omits it, and it changes no exit code.
+	// Note is a limit that only some users meet. It changes no exit code.
 	Note Severity = "note"
 )
 
@@ -59,7 +59,7 @@ func declare(p Problem) Problem {
 // All returns all problems.
 func All() []Problem { return slices.Clone(declared) }
 
-// Reasons are the problems that one condition reports. They differ in its reason.
+// Reasons are problems that differ only in the reason that Herald reports for them.
 type Reasons struct {
 	common Problem
 	all    []reason

@@ -16,11 +16,11 @@ const introduction = `# Problems
 <!-- Generated from internal/problem by make generate. -->
 
 These are all problems that Herald reports, by the check of [heraldctl doctor](heraldctl.md#heraldctl-doctor) that shows
-them. Errors and warnings make heraldctl exit with 3. Notes do not, and only doctor and explain print them.
+them. Errors and warnings make heraldctl exit with 3. Notes do not, and status omits those about nodes.
 [Troubleshooting](troubleshooting.md) starts from the symptoms.
 
-If a problem has a [condition](status.md), programs can wait for that. A Speaker has the condition of a problem only while
-the problem exists, except for Ready and ServicePathHealthy.
+If a problem has a [condition](status.md), programs can wait for that. A Speaker has the condition of a problem only
+while the problem exists, except for Ready and ServicePathHealthy.
 `
 
 func reference() string {

@@ -80,9 +80,12 @@ var Unannounced = declareReasons(Problem{
 	{service.ReasonObserving, "the speakers run with --observe", Observing.Remedy},
 })
 
-// onlyClientsAdmitted is the remedy of a false alarm.
-const onlyClientsAdmitted = "If a NetworkPolicy admits clients but no nodes, annotate the Service with " +
-	service.AnnotationTry + "=false"
+const (
+	doNotTry = service.AnnotationTry + "=false"
+	// onlyClientsAdmitted is the remedy of a false alarm.
+	onlyClientsAdmitted = "If a NetworkPolicy admits clients but no nodes, annotate the Service with " + doNotTry
+	checkTargetPort     = "check targetPort of the Service, and that its pods listen there"
+)
 
 // Unreached are the reasons why clients do not reach an address that is announced.
 var Unreached = declareReasons(Problem{
@@ -90,16 +93,23 @@ var Unreached = declareReasons(Problem{
 	Check:     CheckReachability, Severity: Error, Affects: TheService,
 }, []reason{
 	{string(v1beta1.ResultPartly), "only some nodes reach the address, or only some connections are answered",
-		"check the pods' network between nodes (the network plugin's tunnel, firewalls), and the NetworkPolicies of the pods. " +
-			onlyClientsAdmitted},
+		"check the pods' network between nodes: the network plugin's tunnel, and firewalls. " + onlyClientsAdmitted},
 	{string(v1beta1.ResultNoAnswer), "no connection is answered",
 		"check the service proxy of the node that announces the address, and firewalls. " + onlyClientsAdmitted},
 	{string(v1beta1.ResultRefused), "all ports of the Service refuse connections",
-		"check targetPort of the Service, and that its pods listen there. If they are not meant to, annotate it with " +
-			service.AnnotationTry + "=false"},
+		checkTargetPort + ". If they are not meant to, annotate it with " + doNotTry},
 	{string(v1beta1.ResultNotFound), "nobody answers ARP or NDP requests for the address", ""},
 	{service.ReasonNoClients, "its loadBalancerSourceRanges admit no client on a network",
 		"correct spec.loadBalancerSourceRanges of the Service"},
+})
+
+// Limits are what nodes find when they try an address, and what may be no fault.
+var Limits = declareReasons(Problem{Check: CheckReachability, Severity: Note, Affects: TheService}, []reason{
+	{string(v1beta1.AttemptRouterDrops),
+		"answers to the nodes' subnet bypass the router, and its stateful firewall drops the client's next packet",
+		"if that subnet has clients, let the router's firewall accept packets to the pool without a state"},
+	{string(v1beta1.AttemptPortsLeft), "TCP ports refuse connections, but the Service has ports that nodes do not try",
+		"if these ports should be open, " + checkTargetPort + ". Otherwise, annotate it with " + doNotTry},
 })
 
 // EgressUnused are the reasons why pods do not connect to the outside with the addresses of their Service.

@@ -12,11 +12,14 @@ type Verdict = v1beta1.AttemptResult
 // Unknown means that there were too few attempts.
 const Unknown Verdict = ""
 
-// stalled is the Verdict for Result.Stalled. It is reported as Partly, with a reason.
+// stalled is the Verdict for Result.Stalled.
+// It is reported as Reached, with a reason: the subnet may have no clients.
 const stalled Verdict = "Stalled"
 
-// good reports whether clients have nothing to complain about.
-func good(v Verdict) bool { return v == v1beta1.ResultReached || v == v1beta1.ResultFound }
+// good reports whether a verdict is no fault.
+func good(v Verdict) bool {
+	return v == v1beta1.ResultReached || v == v1beta1.ResultFound || v == stalled
+}
 
 const (
 	// usual is the interval between two attempts while all is well. It is longer if this node tries many addresses, see perSecond.

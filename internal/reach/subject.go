@@ -54,7 +54,7 @@ func (s *subject) report() Report {
 		// If the router uses only one path, further attempts show no more.
 		return Report{Verdict: v1beta1.ResultSkipped, Reason: v1beta1.AttemptReturned}
 	case s.connected.verdict == stalled:
-		return Report{v1beta1.ResultPartly, v1beta1.AttemptRouterDrops, s.port, s.connected.since}
+		return Report{v1beta1.ResultReached, v1beta1.AttemptRouterDrops, s.port, s.connected.since}
 	case s.inconclusive():
 		return Report{v1beta1.ResultFound, v1beta1.AttemptPortsLeft, s.port, s.connected.since}
 	}

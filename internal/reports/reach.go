@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/service"
 	"heraldlb.io/herald/internal/text"
 )
 
@@ -123,6 +124,10 @@ func (r Reach) Describe(addr string) string {
 	failed := strings.TrimSpace(Nodes(r.Failed) + " " + r.Way.String())
 	switch r.Result {
 	case v1beta1.ResultReached:
+		if r.Reason == v1beta1.AttemptRouterDrops {
+			clients := strings.TrimSpace("clients " + Way{Subnets: r.Way.Subnets}.String())
+			return fmt.Sprintf("%s %s, but connections of %s hang", addr, r.Way.Answers(), clients)
+		}
 		return addr + " " + r.Way.Answers()
 	case v1beta1.ResultFound:
 		if r.Reason == v1beta1.AttemptPortsLeft {
@@ -130,10 +135,6 @@ func (r Reach) Describe(addr string) string {
 		}
 		return addr + " is found by other nodes, which cannot try its ports"
 	case v1beta1.ResultPartly:
-		if r.Reason == v1beta1.AttemptRouterDrops {
-			clients := strings.TrimSpace("clients " + Way{Subnets: r.Way.Subnets}.String())
-			return fmt.Sprintf("%s %s, but connections of %s hang", addr, r.Way.Answers(), clients)
-		}
 		if len(r.Reached) > 0 {
 			return fmt.Sprintf("%s does not answer all %s from %s, but those from %s",
 				addr, port, failed, Nodes(r.Reached))
@@ -158,10 +159,6 @@ func (r Reach) Describe(addr string) string {
 // Why returns why clients do not reach the address, as far as Herald sees it: from what its nodes report, or from how it is announced. It is empty if
 // that is unknown.
 func (r Reach) Why(announcements []Announcement) string {
-	if r.Reason == v1beta1.AttemptRouterDrops {
-		return "answers to the nodes' subnet bypass the router, and its firewall drops the client's next packet: " +
-			"let it accept packets to the pool without a state"
-	}
 	owner := ""
 	for _, a := range announcements {
 		switch {
@@ -174,8 +171,8 @@ func (r Reach) Why(announcements []Announcement) string {
 	}
 	switch {
 	case r.Result == v1beta1.ResultNoAnswer && len(r.Way.Routers) > 0:
-		return "the router's firewall may admit only connections from outside: try a client there, " +
-			"and if that works, let the firewall admit the nodes"
+		return "the router's firewall or a NetworkPolicy may admit only clients from outside: try one there, " +
+			"and if that works, admit the nodes too, or annotate the Service with " + service.AnnotationTry + "=false"
 	case r.Result != v1beta1.ResultNotFound:
 		return ""
 	case owner == "":

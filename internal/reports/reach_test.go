@@ -17,7 +17,7 @@ func TestResultSaysForWhichClientsItStands(t *testing.T) {
 		return v1beta1.Attempt{Port: 80, Subnet: lan, Router: router, Result: result}
 	}
 	reached, silent := v1beta1.ResultReached, v1beta1.ResultNoAnswer
-	dropped := routed("192.0.2.1", v1beta1.ResultPartly)
+	dropped := routed("192.0.2.1", reached)
 	dropped.Reason = v1beta1.AttemptRouterDrops
 	for _, c := range []struct {
 		name      string
@@ -40,7 +40,7 @@ func TestResultSaysForWhichClientsItStands(t *testing.T) {
 		{"silence through a router", routed("192.0.2.1", silent), routed("192.0.2.1", silent),
 			"does not answer connections to port 80 from nodes n1, n2 through router 192.0.2.1", "router's firewall"},
 		{"a stateful firewall", dropped, routed("192.0.2.1", reached),
-			"answers through router 192.0.2.1, but connections of clients in " + lan + " hang", "without a state"},
+			"answers through router 192.0.2.1, but connections of clients in " + lan + " hang", ""},
 	} {
 		all := []Attempt{{&c.n1, "n1", Current}, {&c.n2, "n2", Current}}
 		for range 2 { // the message must not depend on the order

@@ -107,14 +107,18 @@ func (r *reachPart) wayToOwner(addr netip.Addr, owner string) (w way, skipped v1
 
 // wayThroughRouter selects a router for an address that only BGP announces.
 func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.AttemptReason) {
-	if !advertisedByBGP(r.state, addr) || len(r.unrouted(addr)) > 0 {
+	unrouted := r.unrouted(addr)
+	routed := slices.DeleteFunc(slices.Clone(r.state.Holders[addr]), func(key types.NamespacedName) bool {
+		return slices.Contains(unrouted, key)
+	})
+	if len(routed) == 0 {
 		return w, v1beta1.AttemptNotAnnounced
 	}
 	for _, own := range r.links.interfaces {
 		for _, session := range r.bgp.established() {
 			onLink := session.Address.Is4() == addr.Is4() && subnetWith(own, session.Address).IsValid()
 			if onLink && own.Address(addr.Is4()).IsValid() {
-				w = way{attemptOn(own, addr), r.state.Holders[addr], r.mayWitness(addr)}
+				w = way{attemptOn(own, addr), routed, r.mayWitness(addr)}
 				w.Router, w.Subnet = session.Address, subnetWith(own, session.Address)
 				return w, ""
 			}

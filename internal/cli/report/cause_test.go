@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -147,6 +149,9 @@ func TestVerdict(t *testing.T) {
 		{"a node found the address and cannot try its ports", func(s *Snapshot) { s.AnnouncementSlices[1] = tried(v1beta1.ResultFound) }, "The only Service is announced", Good},
 		{"nobody answers", func(s *Snapshot) { s.AnnouncementSlices[1] = tried(v1beta1.ResultNoAnswer) }, "1 of 1 Service is unreachable, since 11:30 (30m)", Bad},
 		{"some connections fail", func(s *Snapshot) { s.AnnouncementSlices[1] = tried(v1beta1.ResultPartly) }, "1 of 1 Service is reachable only in part", Warn},
+		{"a stateful router drops packets of clients in the nodes' subnet", func(s *Snapshot) {
+			s.AnnouncementSlices[1].Attempts[0].Reason = v1beta1.AttemptRouterDrops
+		}, "1 of 1 Service is reached only from outside the nodes' subnet", Plain},
 		{"no Services", func(s *Snapshot) { s.Services = nil }, "There are no Services of type LoadBalancer", Good},
 		{"an address is not announced", func(s *Snapshot) {
 			s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice("n1", "0s 192.0.2.1 None")}
@@ -199,6 +204,29 @@ func TestAddressThatDoesNotAnswerCountsAsAnnounced(t *testing.T) {
 	for _, remedy := range []string{st.Causes[0].Remedy, fmt.Sprint(Explain(s, &s.Services[0]).Advice)} {
 		if !strings.Contains(remedy, "NetworkPolicy") || !strings.Contains(remedy, service.AnnotationTry) {
 			t.Errorf("the remedy is %q", remedy)
+		}
+	}
+}
+
+// The nodes' subnet may have no clients, and a port may be closed on purpose.
+func TestWhatMayBeNoFaultIsANote(t *testing.T) {
+	for reason, result := range map[v1beta1.AttemptReason]v1beta1.AttemptResult{
+		v1beta1.AttemptRouterDrops: v1beta1.ResultReached,
+		v1beta1.AttemptPortsLeft:   v1beta1.ResultFound,
+	} {
+		s := reached()
+		s.Nodes = slices.DeleteFunc(s.Nodes, func(n corev1.Node) bool { return n.Name == "n2" }) // it has no speaker
+		s.AnnouncementSlices[1] = tried(result)
+		s.AnnouncementSlices[1].Attempts[0].Reason = reason
+		st, remedy := StatusOf(s), problem.Limits.Of(string(reason)).Remedy
+		if len(st.Causes) != 1 || st.Causes[0].Severity != SeverityNote || st.Causes[0].Remedy != remedy {
+			t.Errorf("%s: the causes are %+v", reason, st.Causes)
+		}
+		if st.NeedsAttention() || slices.ContainsFunc(Diagnose(s), Check.NeedsAttention) {
+			t.Errorf("%s: status or doctor exits with 3", reason)
+		}
+		if e := Explain(s, &s.Services[0]); e.Verdict != VerdictOK || !strings.Contains(fmt.Sprint(e.Steps), remedy) {
+			t.Errorf("%s: explain has %+v", reason, e)
 		}
 	}
 }

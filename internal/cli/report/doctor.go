@@ -75,13 +75,13 @@ func Diagnose(s *Snapshot) (out []Check) {
 		c := Check{ID: check.ID, Name: check.Title, Verdict: VerdictOK}
 		c.Findings = keep(all, func(f Finding) bool { return f.problem.Check == check })
 		c.Causes = causes(c.Findings, suffering)
-		if c.Why, c.unread = missingInputs(check, s); c.Why == "" && len(c.Findings) == 0 {
+		if len(c.Findings) > 0 {
+			c.Verdict = c.Findings[0].verdict() // the worst is first
+		}
+		if c.Why, c.unread = missingInputs(check, s); c.Why == "" && c.Verdict == VerdictOK {
 			c.Why = unmeasured(check, &st)
 		}
-		switch {
-		case len(c.Findings) > 0 && !c.Findings[0].isNote(): // the worst is first
-			c.Verdict = c.Findings[0].verdict()
-		case c.Why != "":
+		if c.Why != "" && c.Verdict == VerdictOK {
 			c.Verdict = VerdictUnknown
 		}
 		out = append(out, c)

@@ -185,7 +185,7 @@ func TestDoctorAndStatusFindProblems(t *testing.T) {
 
 func TestDoctorHasAFailedCheckIfAServiceIsUnreachable(t *testing.T) {
 	s := routed("Idle", "Idle")
-	if st := StatusOf(s); st.Services.Unreachable != 1 || !st.Verdict.NeedsAttention() {
+	if st := StatusOf(s); st.Services.Unreachable != 1 || !st.NeedsAttention() {
 		t.Fatalf("the verdict is %q", st.Verdict.Text)
 	}
 	if !slices.ContainsFunc(Diagnose(s), func(c Check) bool { return c.Verdict == VerdictFailed && c.NeedsAttention() }) {
@@ -212,7 +212,7 @@ func TestEachProblemOfANodeIsShownWithItsRemedy(t *testing.T) {
 			t.Errorf("%s: status has %+v", p.ID, st.Findings)
 		}
 		affects := p.Affects == problem.Announced
-		if st.Verdict.NeedsAttention() != (affects && p.Severity == problem.Error) {
+		if (st.Verdict.Tone != Good) != (affects && p.Severity == problem.Error) {
 			t.Errorf("%s: the verdict is %q", p.ID, st.Verdict.Text)
 		}
 		if e := Explain(s, &s.Services[0]); strings.Contains(fmt.Sprint(e), p.Remedy) != affects {

@@ -220,6 +220,9 @@ func (e *explainer) clients(addr netip.Addr) {
 			step.Verdict = VerdictWarning
 		}
 	}
+	if r.Reason != "" && len(r.Failed) == 0 {
+		step.Evidence = append(step.Evidence, limitOf(e.svc, addr, r).Remedy)
+	}
 	advice := e.remedy(problem.Unreached.Of(string(r.Result)))
 	about := keep(e.announced, func(a Announcement) bool { return a.source.Addr == addr })
 	if why := whyUnreached(r, about); why != "" && len(r.Failed) > 0 {

@@ -59,8 +59,13 @@ func (c *counter) count(svc *corev1.Service) {
 		}
 		if f != nil {
 			c.wait(*f)
-		} else if r.Result == v1beta1.ResultReached {
+			continue
+		}
+		if r.Result == v1beta1.ResultReached {
 			reached++
+		}
+		if r.Reason != "" {
+			c.wait(limitOf(svc, h.Addr, r))
 		}
 	}
 	if announced > 0 && announced == len(held) && !c.unread {
@@ -176,6 +181,12 @@ func (c *counter) unreached(svc *corev1.Service, addr netip.Addr, r reports.Reac
 		}
 	}
 	return &f
+}
+
+// limitOf returns the note about an address that was tried without a fault, but with a reason.
+func limitOf(svc *corev1.Service, addr netip.Addr, r reports.Reach) Finding {
+	f := found(problem.Limits.Of(string(r.Reason)), serviceObject(svc), r.Describe(addr.String()))
+	return f.since(r.Since)
 }
 
 // whyUnreached returns why clients do not reach an address that has these announcements, and what to do. It is empty if

@@ -22,7 +22,7 @@ type Status struct {
 
 	Absent bool `json:"-"` // Herald is not installed
 
-	waiting []Finding       // Services without an address or an announcement
+	waiting []Finding       // the problems of Services that follow from their addresses
 	down    map[string]bool // the Services that clients cannot reach at all
 	peers   []Session
 	only    string // the namespace of the Services; empty for all
@@ -49,6 +49,12 @@ func (st Status) Known() bool {
 	return Complete(st.Unread)
 }
 
+// NeedsAttention reports whether something is wrong, or could be without being seen.
+func (st Status) NeedsAttention() bool {
+	isProblem := func(f Finding) bool { return !f.isNote() }
+	return st.Verdict.Tone >= Warn || !st.Known() || slices.ContainsFunc(st.Findings, isProblem)
+}
+
 func StatusOf(s *Snapshot) Status {
 	st := state(s)
 	if s.absent() { // everything else follows from this
@@ -56,7 +62,9 @@ func StatusOf(s *Snapshot) Status {
 		st.Findings = []Finding{found(problem.NotInstalled, namespace, "it contains neither controllers nor speakers")}
 		st.Absent, st.Unread = true, nil
 	} else {
-		st.Findings = keep(findings(s, &st), func(f Finding) bool { return !f.problem.Check.DoctorOnly && !f.isNote() })
+		st.Findings = keep(findings(s, &st), func(f Finding) bool {
+			return !f.problem.Check.DoctorOnly && (!f.isNote() || f.Service() != "")
+		})
 	}
 	st.Causes = causes(st.Findings, sufferers(s))
 	st.Verdict = verdictOf(&st)

@@ -30,20 +30,29 @@ type Trial struct {
 
 // Failed reports whether a client on the nodes' network would not reach the address.
 func (t Trial) Failed() bool {
+	if t.Reason == v1beta1.AttemptNotAnnounced {
+		return true
+	}
 	return !slices.Contains([]v1beta1.AttemptResult{v1beta1.ResultReached, v1beta1.ResultFound, v1beta1.ResultSkipped}, t.Result)
 }
 
 // AddressesOf returns the addresses of a Service that Herald assigned; with an empty name, those of all Services.
-func AddressesOf(s *Snapshot, name string) (addrs []netip.Addr) {
+// Herald's Services without an address cannot be tried, so it returns their result.
+func AddressesOf(s *Snapshot, name string) (addrs []netip.Addr, waiting []Trial) {
 	for i := range s.Services {
 		svc := &s.Services[i]
-		if name == "" || name == svc.Namespace+"/"+svc.Name {
-			for _, h := range service.GivenTo(svc) {
-				addrs = append(addrs, h.Addr)
-			}
+		key, given := serviceObject(svc).key(), service.GivenTo(svc)
+		if name != "" && name != key {
+			continue
+		}
+		for _, h := range given {
+			addrs = append(addrs, h.Addr)
+		}
+		if len(given) == 0 && service.OfClass(svc, s.Class) {
+			waiting = append(waiting, Trial{Service: key, Result: noAddress, Nodes: []string{}})
 		}
 	}
-	return addrs
+	return addrs, waiting
 }
 
 // Testers returns the nodes that can try addresses.
@@ -57,8 +66,11 @@ func Testers(s *Snapshot) (nodes []string) {
 	return nodes
 }
 
-// noAnswerYet is the Result of nodes that have not answered the request.
-const noAnswerYet v1beta1.AttemptResult = "Unknown"
+// The results that no node reports.
+const (
+	noAnswerYet v1beta1.AttemptResult = "Unknown" // of nodes that have not answered the request
+	noAddress   v1beta1.AttemptResult = "NoAddress"
+)
 
 // Trials returns the answers to a request that ends at this time. It includes the nodes that have not answered.
 func Trials(s *Snapshot, until time.Time, addrs []netip.Addr) (out []Trial) {
@@ -137,13 +149,14 @@ var trialTexts = map[v1beta1.AttemptResult]string{
 	v1beta1.ResultNotFound: "nobody answers ARP or NDP requests",
 	v1beta1.ResultFound:    "found; it has no TCP port that a node may try",
 	v1beta1.ResultSkipped:  "not tried",
+	noAddress:              "has no address: see heraldctl status",
 	noAnswerYet:            "no result in time: see heraldctl speakers",
 }
 
 // reasonTexts replace trialTexts if a result has a reason.
 var reasonTexts = map[v1beta1.AttemptReason]string{
 	v1beta1.AttemptOwner:        "not tried: announced from here",
-	v1beta1.AttemptNotAnnounced: "not tried: no node announces it, see heraldctl status",
+	v1beta1.AttemptNotAnnounced: "not announced: see heraldctl status",
 	v1beta1.AttemptOtherNetwork: "not tried: no subnet in common with the owner on the network where it is announced",
 	v1beta1.AttemptNoRouter:     "not tried: no BGP session of this IP family with a router on the node's network",
 	v1beta1.AttemptNoPort:       "not tried: it has no TCP port that a node may try",
@@ -156,19 +169,19 @@ var reasonTexts = map[v1beta1.AttemptReason]string{
 func (t Trial) cell() Cell {
 	cell := Cell{cmp.Or(reasonTexts[t.Reason], trialTexts[t.Result], string(t.Result)), Good}
 	switch way := reports.WayOf(&v1beta1.Attempt{Subnet: t.Subnet, Router: t.Router}); {
+	case t.Result == v1beta1.ResultSkipped || t.Reason != "":
 	case t.Result == v1beta1.ResultReached:
 		cell.Text += ": " + way.Answers()
-	case t.Result == v1beta1.ResultSkipped || t.Reason != "" || way.String() == "":
-	default:
+	case way.String() != "":
 		cell.Text += " (tried " + way.String() + ")"
 	}
 	switch {
-	case t.Result == v1beta1.ResultSkipped:
-		cell.Tone = Plain
-	case t.Reason == v1beta1.AttemptPortsLeft:
-		cell.Tone = Warn
 	case t.Failed():
 		cell.Tone = Bad
+	case t.Result == v1beta1.ResultSkipped:
+		cell.Tone = Plain
+	case t.Reason != "":
+		cell.Tone = Warn
 	}
 	return cell
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"heraldlb.io/herald/api/v1beta1"
 )
 
 // Verdict reports in one sentence whether clients can reach the Services.
@@ -25,7 +27,8 @@ func verdictOf(st *Status) Verdict {
 		}
 	}
 	total, unannounced := st.Services.Total, isUnread(st.Unread, InputAnnouncements)
-	partly := st.partly()
+	partly := st.sufferingFrom(func(c Cause) bool { return c.Severity == SeverityError })
+	bypassed := st.sufferingFrom(func(c Cause) bool { return c.Reason == string(v1beta1.AttemptRouterDrops) })
 	v := Verdict{Text: "All " + services(total) + " are reachable", Tone: Good}
 	switch {
 	case st.Absent:
@@ -43,6 +46,8 @@ func verdictOf(st *Status) Verdict {
 		return Verdict{Text: "It is not known whether " + services(total) + " can be reached", Tone: Warn}
 	case partly > 0:
 		v = Verdict{Text: some(partly, total) + " reachable only in part", Tone: Warn}
+	case bypassed > 0:
+		v = Verdict{Text: some(bypassed, total) + " reached only from outside the nodes' subnet", Tone: Plain}
 	case total == 0:
 		v.Text = "There are no Services of type LoadBalancer"
 	case unannounced: // speakers write no status objects
@@ -68,12 +73,12 @@ func verdictOf(st *Status) Verdict {
 	return v
 }
 
-// partly counts the Services that some clients cannot reach, or not at all addresses.
-func (st *Status) partly() int {
+// sufferingFrom counts the Services that suffer from some causes, but that clients can still reach.
+func (st *Status) sufferingFrom(counts func(Cause) bool) int {
 	impaired := map[string]bool{}
-	for _, c := range st.Causes {
+	for _, c := range keep(st.Causes, counts) {
 		for _, name := range c.services {
-			if c.Severity == SeverityError && !st.down[name] {
+			if !st.down[name] {
 				impaired[name] = true
 			}
 		}
@@ -98,9 +103,6 @@ func unreachable(st *Status) Verdict {
 	}
 	return v
 }
-
-// NeedsAttention reports whether the Verdict says anything else than that all is well.
-func (v Verdict) NeedsAttention() bool { return v.Tone != Good }
 
 // Says returns the Verdict for people.
 func (v Verdict) Says(now time.Time) string {
