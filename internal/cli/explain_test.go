@@ -31,7 +31,7 @@ func TestExplainFindsTheService(t *testing.T) {
 		{"192.0.2.100", ExitOK, "Service default/web\n"},
 		{"2001:db8:1:0::1:0", ExitOK, "Service default/web\n"},
 
-		{"front -n shop", ExitAttention, "It works, but something needs attention."},
+		{"front -n shop", ExitAttention, "No step failed, but something needs attention."},
 		{"hidden", ExitAttention, "Service default/hidden\n"},
 		{"192.0.2.102", ExitAttention, "Service default/hidden\n"},
 		{"shop/back", ExitAttention, "Service shop/back\n"},

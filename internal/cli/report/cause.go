@@ -37,7 +37,8 @@ func (c Cause) More() int { return c.Findings - len(c.First) }
 // The lengths of Affected and First.
 const maxAffected, maxListed = 3, 50
 
-// causes combines findings with the same cause. The causes from which most Services suffer are first.
+// causes combines findings with the same cause.
+// Errors are first, and of these the ones from which most Services suffer.
 func causes(all []Finding, suffering func(Finding) []string) []Cause {
 	groups, order := map[cause][]Finding{}, []cause{}
 	for _, f := range all {
@@ -57,12 +58,13 @@ func causes(all []Finding, suffering func(Finding) []string) []Cause {
 		out = append(out, causeOf(key, groups[key], slices.Sorted(maps.Keys(services))))
 	}
 	slices.SortStableFunc(out, func(x, y Cause) int {
-		return cmp.Or(cmp.Compare(y.Services, x.Services), cmp.Compare(x.rank(), y.rank()), cmp.Compare(y.Findings, x.Findings))
+		return cmp.Or(x.rank()-y.rank(), y.Services-x.Services, y.Findings-x.Findings)
 	})
 	return out
 }
 
-// causeOf returns the Cause of sorted findings. Those that have its problem describe it, and the others follow from them.
+// causeOf returns the Cause of sorted findings.
+// Those that have its problem describe it, and the others follow from them.
 func causeOf(key cause, all []Finding, services []string) Cause {
 	own := keep(all, func(f Finding) bool { return f.problem == key.problem })
 	if len(own) == 0 {
@@ -99,13 +101,17 @@ func causeOf(key cause, all []Finding, services []string) Cause {
 	return c
 }
 
-// commonMessage returns what all findings say, or else what the first one says.
+// commonMessage returns what all sorted findings say, or else what the first one says.
 func commonMessage(all []Finding) string {
 	general := func(f Finding) string { return cmp.Or(f.summary, f.Message) }
-	if slices.ContainsFunc(all, func(f Finding) bool { return general(f) != general(all[0]) }) {
-		return "for example, " + all[0].object.key() + ": " + all[0].Message
+	switch first := all[0]; {
+	case !slices.ContainsFunc(all, func(f Finding) bool { return general(f) != general(first) }):
+		return general(first)
+	case first.object == all[len(all)-1].object:
+		return first.Message
+	default:
+		return "for example, " + first.object.key() + ": " + first.Message
 	}
-	return general(all[0])
 }
 
 // names returns who suffers, or else the objects that have the problem. It is empty if Object says it.

@@ -53,6 +53,7 @@ type explainer struct {
 	config    *config.Config
 	announced []Announcement // of this Service
 	speakers  []Speaker
+	caveat    string // limits the summary if no problem is found
 	out       Explanation
 }
 
@@ -96,6 +97,11 @@ func (e *explainer) step(s Step, advice ...string) {
 func worse(x, y string) string {
 	order := []string{VerdictOK, VerdictUnknown, VerdictWarning, VerdictFailed}
 	return order[max(slices.Index(order, x), slices.Index(order, y))]
+}
+
+// note adds a text about a problem.Note to a step. The advice is only for what needs attention.
+func (e *explainer) note(s *Step, text string) {
+	s.Evidence, e.caveat = append(s.Evidence, "note: "+text), "see the notes"
 }
 
 // remedy returns what to do if the Service has a problem.
@@ -252,10 +258,13 @@ func (e *explainer) conclude() {
 	switch s.Verdict {
 	case VerdictOK:
 		s.Summary = "no problems found"
+		if e.caveat != "" {
+			s.Summary += ", but " + e.caveat
+		}
 	case VerdictUnknown:
 		s.Summary = "no problems found, but some steps could not be checked"
 	case VerdictWarning:
-		s.Summary = "it works, but something needs attention"
+		s.Summary = "no step failed, but something needs attention"
 	default:
 		for _, step := range s.Steps {
 			if step.Verdict == VerdictFailed {

@@ -6,8 +6,6 @@ import (
 	"net/netip"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/planner"
@@ -209,6 +207,7 @@ func (e *explainer) clients(addr netip.Addr) {
 	r := e.reported().reach[holding{e.key.String(), addr}]
 	step := Step{Title: "Clients", Address: addr.String(), Verdict: VerdictOK, Text: r.Describe(addr.String())}
 	if r.Result == "" {
+		e.caveat = cmp.Or(e.caveat, "no other node has tried "+addr.String())
 		return
 	}
 	if age := Age(e.Now, r.Since); age != "" {
@@ -221,7 +220,7 @@ func (e *explainer) clients(addr netip.Addr) {
 		}
 	}
 	if r.Reason != "" && len(r.Failed) == 0 {
-		step.Evidence = append(step.Evidence, limitOf(e.svc, addr, r).Remedy)
+		e.note(&step, limitOf(e.svc, addr, r).Remedy)
 	}
 	advice := e.remedy(problem.Unreached.Of(string(r.Result)))
 	about := keep(e.announced, func(a Announcement) bool { return a.source.Addr == addr })
@@ -229,53 +228,4 @@ func (e *explainer) clients(addr netip.Addr) {
 		step.Evidence, advice = append(step.Evidence, why), why
 	}
 	e.step(step, advice)
-}
-
-// owns reports whether a node announces an address.
-func (e *explainer) owns(node string, addr netip.Addr) bool {
-	return slices.ContainsFunc(e.announced, func(a Announcement) bool {
-		return a.source.Addr == addr && a.Role == v1beta1.RoleOwner && a.Node == node
-	})
-}
-
-// nodeFaults describes whether nodes that announce the address forward its traffic, and the problems of nodes that affect it.
-func (e *explainer) nodeFaults(addr netip.Addr) {
-	step := Step{Title: "Node", Address: addr.String(), Verdict: VerdictOK, Text: "how the nodes handle the traffic"}
-	var advice []string
-	add := func(f Finding) {
-		text, verdict := f.node+": "+f.Message, f.verdict()
-		if f.address != "" { // others answer for it, so it is not announced as it should be
-			verdict = VerdictFailed
-		}
-		if f.isNote() { // the advice is only for what needs attention
-			text += ": " + f.Remedy
-		} else {
-			step.Verdict, advice = worse(step.Verdict, verdict), append(advice, f.Remedy)
-		}
-		step.Evidence = append(step.Evidence, text)
-	}
-	all := slices.Concat(addressConflicts(e.Snapshot, nil), kernelAnswers(e.Snapshot, nil))
-	for _, sp := range e.speakers {
-		all = append(all, sp.measured...)
-		switch f, broken := sp.brokenServicePath(); {
-		case !e.owns(sp.Node, addr):
-		case broken:
-			add(f)
-		case sp.ServicePath == metav1.ConditionTrue:
-			step.Evidence = append(step.Evidence, sp.Node+": its service proxy is healthy")
-		default:
-			step.Evidence = append(step.Evidence, sp.Node+": the state of its service proxy is unknown")
-		}
-	}
-	suffering := sufferers(e.Snapshot)
-	for _, f := range all {
-		otherAddress := f.address != "" && f.address != addr.String()
-		otherOwner := f.problem.Affects == problem.Announced && !e.owns(f.node, addr)
-		if !otherAddress && !otherOwner && slices.Contains(suffering(f), e.key.String()) {
-			add(f)
-		}
-	}
-	if step.Evidence != nil {
-		e.step(step, advice...)
-	}
 }

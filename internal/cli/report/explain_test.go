@@ -126,3 +126,20 @@ func TestBridgeOfANodeWithoutPodIsANoteForPolicyLocal(t *testing.T) {
 		}
 	}
 }
+
+func TestExplanationSaysWhatWasNotTriedAndWhichLinkIsSilent(t *testing.T) {
+	for silent, want := range map[string]string{
+		"mgmt0": "no problems found, but no other node has tried 192.0.2.1",
+		"eth0":  "no step failed, but something needs attention",
+	} {
+		s := reached()
+		s.AnnouncementSlices = s.AnnouncementSlices[:1]
+		s.AnnouncementSlices[0].Announcements[0].Interfaces = []string{"eth0"}
+		status := &s.Speakers[0].Status
+		status.Interfaces = []v1beta1.SpeakerInterface{{Name: silent, Silent: true}}
+		status.Conditions = append(status.Conditions, problem.LinkSilent.Report("nobody answers").Condition())
+		if e := Explain(s, &s.Services[0]); e.Summary != want {
+			t.Errorf("%s is silent: %q, want %q: %+v", silent, e.Summary, want, e.Steps)
+		}
+	}
+}
