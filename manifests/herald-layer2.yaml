@@ -160,8 +160,8 @@ spec:
                   description: |-
                     reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
                     or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
-                    the Service has ports that were not tried. For "Reached": "RouterDrops" if answers bypass the router, and it drops
-                    the next packet of each connection. Later versions may add reasons.
+                    the Service has ports that were not tried. For "Reached": "RouterDrops" if answers bypass the router, and it
+                    drops the next packet of each connection. Later versions may add reasons.
                   maxLength: 64
                   type: string
                 request:

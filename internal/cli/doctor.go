@@ -17,9 +17,11 @@ import (
 
 func (a *app) doctor() *cobra.Command {
 	return a.printable(&cobra.Command{
-		Use:     "doctor",
-		Short:   "Check for common problems and suggest solutions",
-		Long:    "Check for common problems and suggest solutions. Exits with 3 if a problem is found, or if something could not be read. Such checks are reported as unknown.",
+		Use:   "doctor",
+		Short: "Check for common problems and suggest solutions",
+		Long: `Check for all problems that status finds, and those of versions, permissions, pods and other load
+balancers, and suggest solutions. Exits with 3 if a problem is found, or if something could not be read. Such checks are
+reported as unknown.`,
 		Example: "heraldctl doctor",
 		Args:    takes("", 0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -35,7 +37,8 @@ func (a *app) doctor() *cobra.Command {
 					return st.Absent && c.Verdict == report.VerdictUnknown // Herald's state is unknown because it has none
 				}))
 			})
-			return cmp.Or(err, attention(st.NeedsAttention() || slices.ContainsFunc(checks, report.Check.NeedsAttention)))
+			failed := slices.ContainsFunc(checks, report.Check.NeedsAttention)
+			return cmp.Or(err, attention(failed || st.NeedsAttention()))
 		},
 	})
 }

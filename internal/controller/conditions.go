@@ -26,8 +26,8 @@ const (
 	reasonNotAccepted        = "NotAccepted"
 )
 
-// statusOf returns the desired status of a configuration object. counts and reserved, the addresses that others use, are
-// for pools.
+// statusOf returns the desired status of a configuration object. counts and reserved, the addresses that others use,
+// are for pools.
 func statusOf(kind string, problems []config.Problem, counts []ipam.Count, reserved []ipam.Reserved) v1beta1.IPAddressPoolStatus {
 	accepted := conditionOf(config.ConditionAccepted, reasonAccepted, "The object is accepted", problems)
 	if limits := conditionOf(config.ConditionStorable, "", "", problems).Message; limits != "" && accepted.Status == metav1.ConditionTrue {

@@ -20,7 +20,9 @@ func check(c Check) Check {
 var (
 	CheckKubernetes  = check(Check{ID: "KubernetesVersion", Title: "Kubernetes is new enough", DoctorOnly: true})
 	CheckCRDs        = check(Check{ID: "CustomResourceDefinitions", Title: "CustomResourceDefinitions are installed"})
-	CheckPermissions = check(Check{ID: "Permissions", Title: "Herald has the permissions that it needs", DoctorOnly: true})
+	CheckPermissions = check(Check{
+		ID: "Permissions", Title: "Herald has the permissions that it needs", DoctorOnly: true,
+	})
 	CheckControllers = check(Check{ID: "Controllers", Title: "controllers are ready, and one is leading"})
 	CheckPods        = check(Check{ID: "Pods", Title: "Herald's pods are running", DoctorOnly: true})
 	CheckVersions    = check(Check{ID: "Versions", Title: "all programs have the same version", DoctorOnly: true})
@@ -28,9 +30,11 @@ var (
 	CheckServicePath = check(Check{ID: "ServicePath", Title: "kube-proxy (or its replacement) is healthy"})
 	CheckPackets     = check(Check{ID: "PacketsAccepted", Title: "kernels accept clients' packets (rp_filter)"})
 	CheckReplies     = check(Check{ID: "ReturnRoutes", Title: "replies reach distant clients"})
-	CheckStrictARP   = check(Check{ID: "StrictARP", Title: "kernels do not answer for Services' addresses (strict ARP)"})
-	CheckConflicts   = check(Check{ID: "AddressConflicts", Title: "no other host uses the addresses"})
-	CheckOthers      = check(Check{
+	CheckStrictARP   = check(Check{
+		ID: "StrictARP", Title: "kernels do not answer for Services' addresses (strict ARP)",
+	})
+	CheckConflicts = check(Check{ID: "AddressConflicts", Title: "no other host uses the addresses"})
+	CheckOthers    = check(Check{
 		ID: "OtherLoadBalancers", Title: "no other load balancer serves the same Services", DoctorOnly: true,
 	})
 	CheckEligible      = check(Check{ID: "EligibleNodes", Title: "at least one node may announce", DoctorOnly: true})

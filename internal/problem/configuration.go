@@ -54,7 +54,8 @@ var PoolUnavailable = declareReasons(Problem{
 	Condition: Condition{config.KindIPAddressPool, "Available"}, Check: CheckPools, Severity: Warning,
 }, []reason{
 	{"PoolExhausted", "all addresses are in use", "add addresses to spec.addresses, or create another pool"},
-	{"PoolDraining", "the pool is draining", "delete the pool when no Service has its addresses, or set spec.drain: false"},
+	{"PoolDraining", "the pool is draining",
+		"delete the pool when no Service has its addresses, or set spec.drain: false"},
 	{"PrefixUnknown", "the pool has the prefix of the nodes, and no node has reported one", checkPrefixes},
 })
 

@@ -83,8 +83,8 @@ var (
 	})
 )
 
-const separateClasses = "let only one of them serve Services without a class: run Herald's controller with --lb-class=" +
-	service.Class + ", or configure a class for the other one"
+const separateClasses = "let only one of them serve Services without a class: " +
+	"run Herald's controller with --lb-class=" + service.Class + ", or configure a class for the other one"
 
 // The problems of the cluster.
 var (

@@ -75,7 +75,7 @@ var (
 	BFDDown = declare(Problem{
 		ID: "BFDDown", Check: CheckSessions, Severity: Warning,
 		Meaning: "only BGP's hold timer detects a broken path",
-		Remedy: "enable BFD for this node on the router, and check that UDP port 3784 (4784 over several hops) is open; " +
-			"or remove bfdProfile",
+		Remedy: "enable BFD for this node on the router, " +
+			"and check that UDP port 3784 (4784 over several hops) is open; or remove bfdProfile",
 	})
 )

@@ -39,7 +39,8 @@ var (
 		ID: v1beta1.SpeakerConntrackFull, Reason: "TooManyConnections",
 		Check: CheckPackets, Severity: Error, Affects: Announced,
 		Meaning: "the kernel drops new connections, because its connection tracking table is full",
-		Remedy:  "raise conntrack.maxPerCore in kube-proxy's configuration, or net.netfilter.nf_conntrack_max on the node",
+		Remedy: "raise conntrack.maxPerCore in kube-proxy's configuration, " +
+			"or net.netfilter.nf_conntrack_max on the node",
 	})
 	BridgeFiltered = onNode(Problem{
 		ID: "BridgeFiltered", Reason: "BridgeCallsFirewall",
@@ -70,7 +71,8 @@ var (
 		Remedy:  "open this port for UDP in the nodes' firewalls",
 	})
 	DetectionTooFast = onNode(Problem{
-		ID: v1beta1.SpeakerDetectionTooFast, Reason: "RunningNodesDeclaredDead", Check: CheckSpeakers, Severity: Warning,
+		ID: v1beta1.SpeakerDetectionTooFast, Reason: "RunningNodesDeclaredDead",
+		Check: CheckSpeakers, Severity: Warning,
 		Meaning: "running nodes are declared dead again and again, so addresses move needlessly",
 		Remedy:  "set a slower --failure-detection for all speakers, such as default (chart value failureDetection)",
 	})
@@ -101,7 +103,8 @@ var (
 		Remedy:  readSteeringLog,
 	})
 	EgressPortsFull = onNode(Problem{
-		ID: v1beta1.SpeakerEgressPortsFull, Reason: "TooManyConnectionsToOneServer", Check: CheckEgress, Severity: Error,
+		ID: v1beta1.SpeakerEgressPortsFull, Reason: "TooManyConnectionsToOneServer",
+		Check: CheckEgress, Severity: Error,
 		Meaning: "pods can soon open no more connections to a destination with the address of their Service",
 		Remedy:  "spread these pods over more nodes, or have them reuse connections",
 	})
@@ -157,7 +160,8 @@ func (r Report) Condition() metav1.Condition {
 // InCondition returns the problem that a Speaker's condition reports, if it reports one of those above. The problem of
 // a later version is a warning.
 func InCondition(c metav1.Condition) (p Problem, reports bool) {
-	if c.Status != metav1.ConditionTrue || c.Type == v1beta1.SpeakerReady || c.Type == v1beta1.SpeakerServicePathHealthy {
+	goodIfTrue := c.Type == v1beta1.SpeakerReady || c.Type == v1beta1.SpeakerServicePathHealthy
+	if c.Status != metav1.ConditionTrue || goodIfTrue {
 		return Problem{}, false
 	}
 	condition := Condition{KindSpeaker, c.Type}

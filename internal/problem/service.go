@@ -12,7 +12,8 @@ const KindService = "Service"
 
 const (
 	listPools     = ": heraldctl pools"
-	checkPrefixes = "check the IPv6 addresses of the nodes, and spec.prefixWithin of the pool: kubectl get speakers -o yaml"
+	checkPrefixes = "check the IPv6 addresses of the nodes, and spec.prefixWithin of the pool: " +
+		"kubectl get speakers -o yaml"
 )
 
 // Unassigned are the reasons why a Service lacks an address.
@@ -22,7 +23,8 @@ var Unassigned = declareReasons(Problem{
 }, []reason{
 	{"NoPools", "no pool is accepted",
 		"create an IPAddressPool, or fix one that is not accepted" + listPools},
-	{"NoEligiblePool", "pools have addresses of the IP family, but the Service must request them by name, or is not selected",
+	{"NoEligiblePool",
+		"pools have addresses of the IP family, but the Service must request them by name, or is not selected",
 		"request a pool with the annotation " + service.AnnotationAddressPool +
 			", or change serviceAllocation or autoAssign of a pool"},
 	{"FamilyUnavailable", "no pool has addresses of a required IP family",
@@ -52,7 +54,8 @@ var Unassigned = declareReasons(Problem{
 	{string(service.ServedByOther), "another client wrote addresses to the status of the Service, so Herald ignores it",
 		"stop the load balancer that serves it, which heraldctl doctor finds. " +
 			"On k3s, start each server with --disable=servicelb. Otherwise, clear its address: " +
-			`kubectl -n NAMESPACE patch service NAME --subresource=status --type=merge -p '{"status":{"loadBalancer":null}}'`},
+			`kubectl -n NAMESPACE patch service NAME --subresource=status --type=merge ` +
+			`-p '{"status":{"loadBalancer":null}}'`},
 	{"NamespaceUnknown", "pools select namespaces by labels, and the controller has not read this namespace yet", ""},
 	{string(service.InvalidAddress), "a requested address is invalid", ""},
 	{string(service.TooManyAddresses), "the Service requests more than one address of an IP family", ""},

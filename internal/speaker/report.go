@@ -34,9 +34,13 @@ type reportPart struct {
 }
 
 func newReport(l *Loop, answers func(time.Duration, ...netip.AddrPort) bool) *reportPart {
-	return &reportPart{loop: l, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{},
+	return &reportPart{
+		loop: l, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{},
 		kernelFacts: newKernelFacts(),
-		others:      others{probes: nodeProbes{answers: answers, changed: make(chan struct{}, 1), nodes: map[string]*nodeProbe{}}}}
+		others: others{
+			probes: nodeProbes{answers: answers, changed: make(chan struct{}, 1), nodes: map[string]*nodeProbe{}},
+		},
+	}
 }
 
 // ReportTo makes the loop report its status and announcements. It must be called before Run.

@@ -76,7 +76,8 @@ func (e *explainer) announcesOnSilentLink(node string, addr netip.Addr) bool {
 	speaker := e.Speakers[slices.IndexFunc(e.Speakers, func(sp v1beta1.Speaker) bool { return sp.Name == node })]
 	for _, a := range e.announced {
 		silent := func(i v1beta1.SpeakerInterface) bool { return i.Silent && slices.Contains(a.Via, i.Name) }
-		if a.ownsL2() && a.Node == node && a.source.Addr == addr && slices.ContainsFunc(speaker.Status.Interfaces, silent) {
+		owns := a.ownsL2() && a.Node == node && a.source.Addr == addr
+		if owns && slices.ContainsFunc(speaker.Status.Interfaces, silent) {
 			return true
 		}
 	}

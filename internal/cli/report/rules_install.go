@@ -111,8 +111,8 @@ func kubernetesVersion(s *Snapshot, _ *Status) []Finding {
 func missingCRDs(s *Snapshot, _ *Status) (out []Finding) {
 	for _, u := range s.Unread {
 		if u.NoKind && !s.FromConfigMap {
-			kind := string(u.What)
-			f := found(problem.KindNotInstalled, object{kind: "Kind", name: kind}, "the API server does not serve "+kind)
+			kind := object{kind: "Kind", name: string(u.What)}
+			f := found(problem.KindNotInstalled, kind, "the API server does not serve "+kind.name)
 			f.summary = problem.KindNotInstalled.Meaning
 			out = append(out, f)
 		}
@@ -201,7 +201,8 @@ func VersionLines(nodes map[string][]string) (texts []string) {
 
 func versionSkew(s *Snapshot, _ *Status) (out []Finding) {
 	if texts := VersionLines(Versions(s)); len(texts) > 1 {
-		out = append(out, found(problem.SpeakerSkew, s.daemonSet(), problem.SpeakerSkew.Meaning+": "+strings.Join(texts, "; ")))
+		message := problem.SpeakerSkew.Meaning + ": " + strings.Join(texts, "; ")
+		out = append(out, found(problem.SpeakerSkew, s.daemonSet(), message))
 	}
 	if s.Deployment != nil && s.DaemonSet != nil {
 		controller, speaker := imageTag(s.Deployment.Spec.Template.Spec), imageTag(s.DaemonSet.Spec.Template.Spec)
@@ -236,7 +237,8 @@ func observingPrograms(s *Snapshot, st *Status) (out []Finding) {
 		}
 	}
 	if n > 0 {
-		message := fmt.Sprintf("%d of %s run with --observe: they announce nothing", n, Count(len(st.Speakers), "speaker"))
+		all := Count(len(st.Speakers), "speaker")
+		message := fmt.Sprintf("%d of %s run with --observe: they announce nothing", n, all)
 		out = append(out, found(problem.Observing, s.daemonSet(), message).alone())
 	}
 	return out
@@ -263,8 +265,8 @@ func otherLoadBalancers(s *Snapshot, _ *Status) (out []Finding) {
 				continue
 			}
 			if slices.ContainsFunc(w.Images, func(image string) bool { return strings.Contains(image, part) }) {
-				f := found(problem.OtherLoadBalancer, object{w.Kind, w.Namespace, w.Name},
-					loadBalancerImages[part]+" runs in this cluster and may also serve Services without a loadBalancerClass")
+				const runs = " runs in this cluster and may also serve Services without a loadBalancerClass"
+				f := found(problem.OtherLoadBalancer, object{w.Kind, w.Namespace, w.Name}, loadBalancerImages[part]+runs)
 				f.cause.subject = part
 				out = append(out, f)
 			}
@@ -306,7 +308,8 @@ func assigningPlugins(s *Snapshot, _ *Status) (out []Finding) {
 		switch o.GetKind() {
 		case "CiliumLoadBalancerIPPool":
 			if disabled, _, _ := unstructured.NestedBool(o.Object, "spec", "disabled"); !disabled && (cilium == "" || cilium == "lbipam") {
-				add(o.GetKind(), o.GetName(), "Cilium assigns addresses of this pool", "set defaultLBServiceIPAM of Cilium's chart to none, and restart the Deployment cilium-operator")
+				add(o.GetKind(), o.GetName(), "Cilium assigns addresses of this pool",
+					"set defaultLBServiceIPAM of Cilium's chart to none, and restart the Deployment cilium-operator")
 			}
 		case "IPPool":
 			if uses, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "allowedUses"); slices.Contains(uses, "LoadBalancer") && calico != "RequestedServicesOnly" {
@@ -317,7 +320,8 @@ func assigningPlugins(s *Snapshot, _ *Status) (out []Finding) {
 	}
 	for _, n := range s.Nodes {
 		if runs, _ := service.RunsServiceLB(&n); runs {
-			add(KindNode, n.Name, "k3s runs ServiceLB, which assigns nodes' addresses", "start each server of k3s with --disable=servicelb")
+			add(KindNode, n.Name, "k3s runs ServiceLB, which assigns nodes' addresses",
+				"start each server of k3s with --disable=servicelb")
 		}
 	}
 	return out

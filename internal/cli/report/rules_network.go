@@ -146,7 +146,8 @@ func brokenSessions(s *Snapshot, st *Status) (out []Finding) {
 			continue
 		case p.Up():
 			why = problem.BFDDown.Meaning
-			f = found(problem.BFDDown, peer, fmt.Sprintf("the BFD session of node %s with %s is down, so %s", p.Node, router, why))
+			message := fmt.Sprintf("the BFD session of node %s with %s is down, so %s", p.Node, router, why)
+			f = found(problem.BFDDown, peer, message)
 		default:
 			state := "has no session with " + router
 			if age := Age(s.Now, p.Since.Time); age != "" {

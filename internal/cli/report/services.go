@@ -31,7 +31,8 @@ type counter struct {
 func (st *Status) countServices(s *Snapshot) {
 	c := counter{
 		Status: st, settled: s.reported(), observes: s.Observes(), unread: s.unread(InputAnnouncements),
-		byService: announcementsByService(s), former: s.formerOwners(), blame: st.blame(s), lastSession: st.lastSessions(),
+		byService: announcementsByService(s), former: s.formerOwners(),
+		blame: st.blame(s), lastSession: st.lastSessions(),
 	}
 	for i := range s.Services {
 		if svc := &s.Services[i]; service.OfClass(svc, s.Class) {
@@ -132,11 +133,13 @@ func (c *counter) unannounced(svc *corev1.Service, h service.Held) *Finding {
 			f = because(problem.Unannounced.Of(a.Reason), a.Message).since(a.Since)
 			f.cause.subject, f.summary = c.inCommon(f, h.Pool)
 		case a.observed() && !c.observes:
-			f = because(problem.Unannounced.Of(service.ReasonObserving), "the speaker of node "+a.Node+" runs with --observe")
+			why := "the speaker of node " + a.Node + " runs with --observe"
+			f = because(problem.Unannounced.Of(service.ReasonObserving), why)
 		case !a.withoutSession():
 			return nil
 		case f.Reason != service.ReasonNoSession || !c.lastSession[a.Node].Before(f.Since): // the last node to lose one
-			f = because(problem.Unannounced.Of(service.ReasonNoSession), "node "+a.Node+" has no established BGP session")
+			why := "node " + a.Node + " has no established BGP session"
+			f = because(problem.Unannounced.Of(service.ReasonNoSession), why)
 			f.node, f.Since = a.Node, c.lastSession[a.Node]
 		}
 	}

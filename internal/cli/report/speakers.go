@@ -140,8 +140,9 @@ func speakerOf(sp *v1beta1.Speaker) Speaker {
 	out := Speaker{
 		Node: sp.Name, State: SpeakerReady, Version: sp.Status.Version, Features: sp.Status.Features,
 		Draining: sp.Status.Draining, Observing: sp.Status.Observing,
-		ServicePath: path.Status, silent: path.Reason == v1beta1.ReasonNoAnswer, pathSince: path.LastTransitionTime.Time,
-		Problems: map[string]string{}, Interfaces: []string{}, Sessions: len(sp.Status.Sessions),
+		ServicePath: path.Status, silent: path.Reason == v1beta1.ReasonNoAnswer,
+		pathSince: path.LastTransitionTime.Time,
+		Problems:  map[string]string{}, Interfaces: []string{}, Sessions: len(sp.Status.Sessions),
 	}
 	if sp.Status.Connections != nil {
 		out.Connections = *sp.Status.Connections
