@@ -66,14 +66,18 @@ func mute(flows []*flow) (undo func()) {
 	}
 }
 
-// discardAt returns a socket that drops all TCP segments to a port. It accepts no connection.
+// discardAt returns a socket that drops the answers to a port, because it requires the highest TTL (RFC 5082). A socket
+// filter would need NET_ADMIN on newer kernels.
 func discardAt(port netip.AddrPort) (fd int, err error) {
 	family, addr := sockets.Address(port)
 	if fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0); err != nil {
 		return 0, err
 	}
-	drop := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
-	if err = unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &drop); err == nil {
+	level, minimum := unix.IPPROTO_IP, unix.IP_MINTTL
+	if family == unix.AF_INET6 {
+		level, minimum = unix.IPPROTO_IPV6, unix.IPV6_MINHOPCOUNT
+	}
+	if err = unix.SetsockoptInt(fd, level, minimum, 255); err == nil {
 		err = unix.Bind(fd, addr)
 	}
 	if err == nil {
