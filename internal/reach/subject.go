@@ -50,8 +50,8 @@ func (s *subject) report() Report {
 	switch {
 	case !s.Ports.Any() || s.found.verdict == v1beta1.ResultNotFound || s.Ask && s.awaited(&s.found):
 		return Report{Verdict: s.found.verdict, Port: s.Ports.TCP[0], Began: s.found.since}
-	case s.returned && s.awaited(&s.connected) && s.connected.contradicted == 0:
-		// If the router uses only one path, further attempts show no more.
+	case s.returned && s.connected.verdict == Unknown && s.connected.contradicted == 0:
+		// If the router uses only one path, further attempts show no more. This replaces an earlier verdict in the API.
 		return Report{Verdict: v1beta1.ResultSkipped, Reason: v1beta1.AttemptReturned}
 	case s.connected.verdict == stalled:
 		return Report{v1beta1.ResultReached, v1beta1.AttemptRouterDrops, s.port, s.connected.since}
