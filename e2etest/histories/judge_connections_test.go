@@ -21,6 +21,9 @@ const (
 	endpointsFollow = 40 * time.Second
 	// answerTime is how long a connection has to show that it is alive or reset.
 	answerTime = 5 * time.Second
+	// containerRestart limits the time until the liveness probe restarts a frozen steering container. Until then, a
+	// further fault can make connections hang: see docs/steering.md.
+	containerRestart = 20 * time.Second
 )
 
 // judgeConnections finds connections that end worse than they would without the steering container, or than it promises. It
@@ -96,6 +99,9 @@ func (p *player) outcomes(step plan.Step, served map[plan.Service]time.Time) map
 		wait := connectTimeout
 		if since, ok := served[c.Service]; ok && step.Least(c.Connection) > plan.Hangs {
 			wait = answerTime + max(0, time.Until(c.nextRetransmission(since)))
+			if step.After.Frozen(plan.Steering) && step.Least(c.Connection) == plan.Reset {
+				wait += 2 * containerRestart // TCP doubles its pauses
+			}
 		}
 		checks.Go(func() {
 			ctx, cancel := context.WithTimeout(p.Context(), wait)
