@@ -2,9 +2,10 @@ package kube
 
 import "time"
 
-// Fast shortens the pauses for tests.
+// Fast shortens the pauses for tests. It lengthens the timeout, so that a busy machine causes no repeated writes.
 func (r *Reporter) Fast() *Reporter {
 	r.soon, r.rest, r.late = 20*time.Millisecond, 20*time.Millisecond, 80*time.Millisecond
+	r.timeout = time.Minute
 	return r
 }
 

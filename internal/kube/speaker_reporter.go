@@ -52,6 +52,7 @@ type Reporter struct {
 	urgent  chan struct{}
 
 	soon, rest, late time.Duration
+	timeout          time.Duration
 
 	mu       sync.Mutex
 	uid      types.UID              // of the Node, which owns the objects
@@ -72,7 +73,8 @@ type Reporter struct {
 // NewReporter returns the reporter of a node's speaker. Run reads and writes the objects.
 func NewReporter(c *Client, node string, logger log.Logger, reg prometheus.Registerer) *Reporter {
 	r := &Reporter{
-		node: node, logger: logger, changed: make(chan struct{}, 1), urgent: make(chan struct{}, 1), soon: reportSoon, rest: reportRest, late: reportLate, urgentPause: reportUrgent,
+		node: node, logger: logger, changed: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
+		soon: reportSoon, rest: reportRest, late: reportLate, timeout: reportTimeout, urgentPause: reportUrgent,
 		pending: map[netip.Addr][]v1beta1.Announcement{}, byAddress: map[netip.Addr][]announcementKey{},
 	}
 	r.own = newOwnObjects(c, node, reg, r.notify)
@@ -137,7 +139,7 @@ func (r *Reporter) Run(ctx context.Context) {
 			return
 		}
 		began := time.Now()
-		switch busy, err := r.round(reportTimeout, false); {
+		switch busy, err := r.round(r.timeout, false); {
 		case !busy:
 			continue
 		case err == nil:
@@ -164,7 +166,7 @@ func await[T any](ctx context.Context, r *Reporter, value <-chan T) bool {
 			return true
 		case <-rested:
 		case <-urgent:
-			r.round(reportTimeout, true)
+			r.round(r.timeout, true)
 			r.lastUrgent = time.Now()
 		}
 	}
