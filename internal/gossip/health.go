@@ -77,7 +77,10 @@ const (
 )
 
 // The third byte of flags.
-const flagOutdated = 1 << 0
+const (
+	flagOutdated     = 1 << 0
+	flagNoReturnPath = 1 << 1
+)
 
 const (
 	flagARP    = 1 << 0
@@ -155,7 +158,7 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 	if m.Lingering != (network.AddressFilter{}) {
 		all = append(all, m.Lingering[:]...)
 	}
-	all = append(all, flag(m.Outdated, flagOutdated))
+	all = append(all, flag(m.Outdated, flagOutdated)|flag(m.NoReturnPath, flagNoReturnPath))
 	if len(all) > limit {
 		b[1] |= flagExcerpt
 		return b
@@ -287,7 +290,8 @@ func decode(b []byte) (meta, error) {
 			}
 		}
 		if len(r.b) > 0 { // version 7 ends here
-			m.Outdated = r.byte()&flagOutdated != 0
+			flags := r.byte()
+			m.Outdated, m.NoReturnPath = flags&flagOutdated != 0, flags&flagNoReturnPath != 0
 		}
 	}
 	if r.short || len(m.version) > maxVersion {

@@ -68,6 +68,9 @@ type Health struct {
 	// Outdated: the member's steering container does not answer, and its rules expire soon or lack a change.
 	Outdated bool
 
+	// NoReturnPath: the member's steering container runs without the return path, so it relays no answers of other nodes.
+	NoReturnPath bool
+
 	// Interfaces are those on which the member can announce now. If they do not fit into a message, the last ones are
 	// omitted.
 	Interfaces []Interface
@@ -83,7 +86,8 @@ type Health struct {
 	// Ports are the source ports of the member's pods.
 	Ports SourcePorts
 
-	// Lingering are addresses to which the member may still have connections, while only other nodes get new ones.
+	// Lingering are addresses to which the member may still have connections, while only other nodes get new ones, and
+	// those with which its pods call out.
 	Lingering AddressFilter
 }
 
@@ -111,5 +115,6 @@ func (h Health) Equal(o Health) bool {
 	return h.Draining == o.Draining && h.Restarting == o.Restarting && h.ServicePathDown == o.ServicePathDown && h.ServicePathSilent == o.ServicePathSilent && h.Unheard == o.Unheard && h.Steers == o.Steers &&
 		slices.EqualFunc(h.Interfaces, o.Interfaces, Interface.Equal) && slices.Equal(h.Held, o.Held) && slices.Equal(h.Reached, o.Reached) &&
 		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules &&
-		h.SteppedBack == o.SteppedBack && h.Echoes == o.Echoes && h.Impaired == o.Impaired && h.Outdated == o.Outdated
+		h.SteppedBack == o.SteppedBack && h.Echoes == o.Echoes && h.Impaired == o.Impaired && h.Outdated == o.Outdated &&
+		h.NoReturnPath == o.NoReturnPath
 }
