@@ -87,6 +87,8 @@ var (
 
 	State     = &Field{Name: "ct state", Type: hostInteger, Source: Conntrack, Key: 0}
 	Direction = &Field{Name: "ct direction", Type: integer(1), Source: Conntrack, Key: 1}
+	// Expiration is how long the kernel keeps the entry of the connection without a further packet.
+	Expiration = &Field{Name: "ct expiration", Type: hostInteger, Source: Conntrack, Key: 5}
 
 	// RouteBack is the input interface if it leads to the packet's destination, and else 0.
 	RouteBack = &Field{Name: "fib daddr . iif oif", Type: hostInteger, Source: FIB}

@@ -194,7 +194,7 @@ type Remember struct {
 func (r Remember) String() string {
 	element := r.Key.String()
 	if r.Timeout > 0 {
-		element += " timeout " + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(r.Timeout.String())
+		element += " timeout " + durationText(r.Timeout)
 	}
 	if r.Data != nil {
 		element += " : " + r.Data.Name

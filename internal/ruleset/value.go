@@ -3,6 +3,7 @@ package ruleset
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/big"
 	"net/netip"
 	"strconv"
@@ -36,10 +37,11 @@ var (
 	ACK    = Value{"ack", "\x10"}
 	SYNACK = Value{"syn,ack", "\x12"}
 
-	Invalid      = Value{"invalid", hostOrder(1)}
-	Established  = Value{"established", hostOrder(2)}
-	InvalidOrNew = Value{"invalid,new", hostOrder(1 | 8)}
-	Reply        = Value{"reply", "\x01"}
+	Invalid              = Value{"invalid", hostOrder(1)}
+	Established          = Value{"established", hostOrder(2)}
+	InvalidOrNew         = Value{"invalid,new", hostOrder(1 | 8)}
+	InvalidOrEstablished = Value{"invalid,established", hostOrder(1 | 2)}
+	Reply                = Value{"reply", "\x01"}
 
 	ThisHost = Value{"host", "\x00"}
 	Missing  = Value{"missing", "\x00"}
@@ -86,6 +88,28 @@ func Class(priority uint32) Value {
 // Time returns a point in time. nft prints it in whole seconds, and in its own time zone.
 func Time(t time.Time) Value {
 	return Value{strconv.Quote(t.UTC().Format(time.DateTime)), string(binary.NativeEndian.AppendUint64(nil, uint64(t.UnixNano())))}
+}
+
+// MaxDuration is the longest Duration, because the kernel counts milliseconds in 32 bits.
+const MaxDuration = math.MaxUint32 * time.Millisecond
+
+// Duration returns a value for the field Expiration.
+func Duration(d time.Duration) Value {
+	return Value{durationText(d), hostOrder(uint32(d.Milliseconds()))}
+}
+
+// durationText returns a positive duration as nft prints it.
+func durationText(d time.Duration) (text string) {
+	for _, unit := range []struct {
+		name   string
+		length time.Duration
+	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"m", time.Minute}, {"s", time.Second}, {"ms", time.Millisecond}} {
+		if d >= unit.length {
+			text += fmt.Sprintf("%d%s", d/unit.length, unit.name)
+			d %= unit.length
+		}
+	}
+	return text
 }
 
 // Name returns the name or the kind of an interface.

@@ -67,8 +67,8 @@ type Peer struct {
 	PortMACs []network.MAC `json:",omitempty"`
 	// HasIPv4 and HasIPv6 report whether the node has an address of the family on the link.
 	HasIPv4, HasIPv6 bool
-	// NoRules means that it would not relay answers (see Return).
-	NoRules bool `json:",omitempty"`
+	// NoRelay means that it would not relay answers (see Return).
+	NoRelay bool `json:",omitempty"`
 }
 
 // Has reports whether the node has an address of the same family on the link.

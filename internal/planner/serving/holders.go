@@ -21,6 +21,10 @@ const reportTime = 10 * time.Second
 // connections, while the others let it settle.
 const returnTime = 3 * steering.Settling
 
+// catchUpTime is how long a node that returns holds all addresses with distribution AllNodes. It may be this node that was cut
+// off. It gets its share of the connections after a second, but learns only later to which nodes the endpoints have moved.
+const catchUpTime = time.Minute
+
 // holders is what this node remembers of the nodes that may have connections to an address. A node holds an address while it can
 // get connections, and then until it reports that it has none, or is dead. So a report that is missing costs hops, and breaks
 // nothing.
@@ -49,10 +53,10 @@ func (h *holders) update(receivers []string, peers map[string]peer, now time.Tim
 // search finds the holders of the addresses of one table.
 type search struct {
 	*Planner
-	silent    []string                // peers with rules and without a current report: they can have connections to any address
-	lingering []string                // peers that have reported connections
-	calling   map[netip.Addr][]string // the nodes of the pods that connect to the outside from an address
-	routed    map[string][]string     // see selected, by the indices of the advertisements
+	silent    []string            // peers with rules and without a current report: they can have connections to any address
+	returned  []string            // peers that have returned within catchUpTime
+	lingering []string            // peers that have reported connections
+	routed    map[string][]string // see selected, by the indices of the advertisements
 }
 
 // addSearches adds to a table for which addresses this node gets connections, and which nodes it asks for those that it does not know.
@@ -85,11 +89,13 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 }
 
 func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
-	f := search{Planner: s, calling: map[netip.Addr][]string{}, routed: map[string][]string{}}
+	f := search{Planner: s, routed: map[string][]string{}}
 	for name, p := range s.peers {
 		trusted := p.reports && now.Sub(p.returned) >= returnTime
-		if p.reports {
+		if p.reports && now.Sub(p.returned) < catchUpTime {
+			f.returned = append(f.returned, name)
 			soon(p.returned.Add(returnTime))
+			soon(p.returned.Add(catchUpTime))
 		}
 		// Build 9a0b47c reports its connections late.
 		if p.rules == network.PassingRules || p.rules == network.AnsweringRules && !trusted {
@@ -98,17 +104,15 @@ func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
 			f.lingering = append(f.lingering, name)
 		}
 	}
-	for _, a := range s.applicants() {
-		for _, held := range a.Held {
-			f.calling[held.Addr] = slices.AppendSeq(f.calling[held.Addr], maps.Values(a.Pods))
-		}
-	}
 	return f
 }
 
 // among returns how to search the other holders of an address.
 func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
 	nodes := slices.AppendSeq(slices.Concat(h.receivers, f.silent), maps.Keys(h.former))
+	if len(f.returned) > 0 && f.cluster.AllNodes(addr) {
+		nodes = append(nodes, f.returned...)
+	}
 	for _, node := range f.lingering {
 		if lingering := f.peers[node].Lingering; lingering.MayHave(addr) {
 			nodes = append(nodes, node)
@@ -122,12 +126,21 @@ func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
 			out.Ask = append(out.Ask, node)
 		case p.rules == network.PassingRules:
 			out.Copy = append(out.Copy, node)
-		// Only one node without rules can be asked: the one that has stopped getting connections last.
-		case (out.Last == "" || h.former[node].After(h.former[out.Last])) && f.resets(node, addr):
+		// Only one node without rules can be asked.
+		case (out.Last == "" || f.left(node, h).After(f.left(out.Last, h))) && f.resets(node, addr):
 			out.Last = node
 		}
 	}
 	return out
+}
+
+// left returns when a node without rules last stopped getting connections, or lost its rules. For a moment after that, it still
+// passes on packets of its own connections.
+func (f search) left(node string, h *holders) time.Time {
+	if lost := f.peers[node].lostRules; lost.After(h.former[node]) {
+		return lost
+	}
+	return h.former[node]
 }
 
 // isCutOff reports whether a node has lost the network on which the clients of an address are. It could still be asked on another
@@ -162,9 +175,10 @@ func (f search) withEndpoints(addr netip.Addr) (out []string) {
 	return slices.Compact(out)
 }
 
-// receivers returns the nodes that can get new connections with an address; sorted. set serves the address together.
+// receivers returns the nodes that can get new connections to an address; sorted. set serves the address together. The result must
+// follow from what all nodes know: a node that finds itself here reports no connections, and relies on the others to ask it.
 func (f search) receivers(addr netip.Addr, set steering.Set) []string {
-	out := slices.Concat(f.announcers(addr), f.calling[addr])
+	out := slices.Clone(f.announcers(addr))
 	if owner := f.Owner(addr); owner != "" {
 		out = append(out, owner)
 	}

@@ -127,6 +127,58 @@ func TestNodeIsAskedUntilItReportsNoConnections(t *testing.T) {
 	}
 }
 
+// While n1 was cut off, the pod on n2 has moved to n3. n1 learns that only after it has rejoined the ring.
+func TestNodeThatWasCutOffDoesNotRelyOnItsEndpoints(t *testing.T) {
+	p, now := largeCluster("n1", 3, nil), epoch
+	distribute(t, p, v1beta1.DistributionAllNodes)
+	p.SetService(shop, clustertest.Holds(cluster.Backends{Nodes: map[string]int{"n1": 1, "n2": 1}}, vip))
+	all := []network.Member{p.Members["n1"], p.Members["n2"], p.Members["n3"]}
+	p.Update(now)
+	p.SetMembers(all[:1])
+	now = now.Add(time.Hour)
+	p.Update(now)
+	p.SetMembers(all)
+	for _, step := range []struct {
+		after time.Duration
+		asked []string
+	}{{0, []string{"n2", "n3"}}, {catchUpTime / 2, []string{"n2", "n3"}}, {catchUpTime, []string{"n2"}}} {
+		if table, _ := p.Update(now.Add(step.after)); len(table.Searches) != 1 || !slices.Equal(table.Searches[0].Ask, step.asked) {
+			t.Errorf("after %v, the searches are %+v, want one that asks %v", step.after, table.Searches, step.asked)
+		}
+	}
+}
+
+// Other nodes do not know its pods. They stop asking it unless it reports its connections.
+func TestFormerOwnerWhosePodsCallOutReportsItsConnections(t *testing.T) {
+	p := largeCluster("n2", 3, nil)
+	distribute(t, p, v1beta1.DistributionEntryNode)
+	p.Owner = func(netip.Addr) string { return "n1" }
+	svc := anywhere(vip)
+	svc.Egress, svc.Pods = v1beta1.EgressPreferred, map[netip.Addr]string{netip.MustParseAddr("10.244.2.2"): "n2"}
+	p.SetService(shop, svc)
+	if table, _ := p.Update(epoch); !table.Lingers(vipAddr) {
+		t.Error("the node does not look for its connections")
+	}
+}
+
+// The container is removed from n2, and then from the owner n3. For another second, n3 sends packets to n1.
+func TestNodeThatHasLostItsRulesLastIsAsked(t *testing.T) {
+	p, now := largeCluster("n1", 3, nil), epoch
+	distribute(t, p, v1beta1.DistributionAllNodes)
+	p.SetService(shop, anywhere(vip))
+	p.Owner = func(netip.Addr) string { return "n3" }
+	members := []network.Member{p.Members["n1"], p.Members["n2"], p.Members["n3"]}
+	p.Update(now)
+	for i := 1; i < len(members); i++ {
+		members[i].Health.Steers, members[i].Health.Rules = false, network.NoRules
+		p.SetMembers(members)
+		now = now.Add(4 * time.Second)
+		if table, _ := p.Update(now); len(table.Searches) != 1 || table.Searches[0].Last != members[i].Node {
+			t.Errorf("%s has lost its rules, and the searches are %+v", members[i].Node, table.Searches)
+		}
+	}
+}
+
 // It would drop the packet, and the client would hang.
 func TestNodeWithoutRulesAndEndpointsIsNotAsked(t *testing.T) {
 	p := largeCluster("n1", 3, nil)

@@ -18,6 +18,8 @@ type peer struct {
 	returned time.Time
 	// rules are those in its kernel. They stay there while its speaker or container is away.
 	rules network.Rules
+	// lostRules is when it reported that they are removed; zero if it never has.
+	lostRules time.Time
 	// unknownRules means that it steers with a build before 9a0b47c. Nothing is known of what it does with a packet.
 	unknownRules bool
 	// echoes means that its speaker is there, and its kernel sends probes back.
@@ -36,6 +38,9 @@ func (s *Planner) updatePeers(now time.Time) {
 	s.peers = map[string]peer{}
 	update := func(m network.Member, present bool) {
 		p, known := before[m.Node]
+		if p.rules != network.NoRules && m.Health.Rules == network.NoRules {
+			p.lostRules = now
+		}
 		switch {
 		case m.Health.Steers:
 			p.rules, p.unknownRules = m.Health.Rules, m.Health.Rules == network.NoRules
@@ -75,7 +80,7 @@ func (s *Planner) links() (out []steering.Link) {
 			if i := own.SameLink(s.peers[name].Interfaces); i != nil {
 				l.Peers = append(l.Peers, steering.Peer{
 					Node: name, MAC: i.MAC, PortMACs: i.PortMACs, HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid(),
-					NoRules: s.peers[name].rules == network.NoRules,
+					NoRelay: s.peers[name].rules == network.NoRules || s.peers[name].NoReturnPath,
 				})
 			}
 		}

@@ -45,7 +45,7 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 		}
 		d.tried = true
 	}
-	if d.kernel, err = withInterfaces(d.kernel, t.Links); err != nil {
+	if d.kernel, err = withSettings(d.kernel, t.Links); err != nil {
 		return err
 	}
 	tables := rules.Steering(d.name(), t, d.kernel, time.Now().Add(d.Lasting))
@@ -65,12 +65,12 @@ func (d *Driver) Inherits() bool {
 
 // Renew extends the time for which the rules work. It returns an error if they must be applied again.
 func (d *Driver) Renew() error {
-	kernel, err := withInterfaces(d.kernel, d.applied.Links)
+	kernel, err := withSettings(d.kernel, d.applied.Links)
 	if err != nil {
 		return err
 	}
 	if d.tables == nil || !reflect.DeepEqual(kernel, d.kernel) {
-		return errors.New("the rules are for other interfaces or routes")
+		return errors.New("the rules are for other interfaces, routes or timeouts")
 	}
 	if err := d.applier.Check(); err != nil {
 		return err

@@ -501,7 +501,6 @@ func sequences(t *testing.T, c *conn) (sent, received int) {
 		t.Fatal(err)
 	}
 	failed := socket.Control(func(fd uintptr) {
-		const on, off, receiveQueue, sendQueue = 1, -1, 1, 2 // see linux/tcp.h
 		set := func(option, value int) {
 			err = errors.Join(err, unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, option, value))
 		}
@@ -511,15 +510,18 @@ func sequences(t *testing.T, c *conn) (sent, received int) {
 			err = errors.Join(err, e)
 			return sequence
 		}
-		set(unix.TCP_REPAIR, on)
+		set(unix.TCP_REPAIR, repairOn)
 		sent, received = get(sendQueue), get(receiveQueue)
-		set(unix.TCP_REPAIR, off)
+		set(unix.TCP_REPAIR, repairOff)
 	})
 	if err := errors.Join(failed, err); err != nil {
 		t.Fatal(err)
 	}
 	return sent, received
 }
+
+// Values of the socket options TCP_REPAIR and TCP_REPAIR_QUEUE (linux/tcp.h).
+const repairOn, repairOff, receiveQueue, sendQueue = 1, -1, 1, 2
 
 // Flags of TCP segments.
 const syn, ackPSH, rst = 0x02, 0x18, 0x04

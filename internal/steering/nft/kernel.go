@@ -11,6 +11,7 @@ import (
 	"heraldlb.io/herald/internal/netfilter"
 	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/steering/conntrack"
 	"heraldlb.io/herald/internal/steering/rules"
 )
 
@@ -46,9 +47,9 @@ func explain(err error, requirements []rules.Requirement) error {
 	return err
 }
 
-// withInterfaces adds to k the interfaces of the links and of the default routes.
-func withInterfaces(k rules.Kernel, links []steering.Link) (rules.Kernel, error) {
-	k.Interfaces, k.Uplinks = map[string]int{}, netmon.AllUplinks()
+// withSettings adds to k what can change: the timeouts of connections, and the interfaces of the links and of the default routes.
+func withSettings(k rules.Kernel, links []steering.Link) (rules.Kernel, error) {
+	k.Timeouts, k.Interfaces, k.Uplinks = conntrack.Timeouts(), map[string]int{}, netmon.AllUplinks()
 	names := slices.Clone(k.Uplinks)
 	for _, l := range links {
 		names = append(names, l.Interface)

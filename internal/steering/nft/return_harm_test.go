@@ -192,7 +192,7 @@ func TestAnswersAreNotSentToANodeWithoutRules(t *testing.T) {
 	c.withoutFirewalls()
 	s, set := c.steeredSession()
 	without := c.table("n2", set)
-	without.Links[0].Peers[0].NoRules = true
+	without.Links[0].Peers[0].NoRelay = true
 	c.in("n2", func() error { return c.returns["n2"].Apply(without) })
 	c.in("n1", func() error { return errors.Join((&Driver{}).Remove(), c.returns["n1"].Remove()) })
 	if err := s.speak(); err != nil {

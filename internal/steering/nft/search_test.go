@@ -26,18 +26,31 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// dial opens a connection whose packets leave with a TTL, from a port unless that is 0.
-func (c *cluster) dial(to netip.Addr, ttl, port int) *conn {
-	c.Helper()
-	level, option := unix.IPPROTO_IP, unix.IP_TTL
-	if to.Is6() {
-		level, option = unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS
+// socketOption is set on a socket before it connects.
+type socketOption struct{ level, name, value int }
+
+// beginningAt returns the options that choose the first sequence number of a connection.
+func beginningAt(sequence uint32) []socketOption {
+	return []socketOption{
+		{unix.IPPROTO_TCP, unix.TCP_REPAIR, repairOn}, {unix.IPPROTO_TCP, unix.TCP_REPAIR_QUEUE, sendQueue},
+		{unix.IPPROTO_TCP, unix.TCP_QUEUE_SEQ, int(sequence)}, {unix.IPPROTO_TCP, unix.TCP_REPAIR, repairOff},
 	}
+}
+
+// dial opens a connection whose packets leave with a TTL, from a port unless that is 0.
+func (c *cluster) dial(to netip.Addr, ttl, port int, options ...socketOption) *conn {
+	c.Helper()
+	hops := socketOption{unix.IPPROTO_IP, unix.IP_TTL, ttl}
+	if to.Is6() {
+		hops = socketOption{unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, ttl}
+	}
+	options = append(options, hops, socketOption{unix.SOL_SOCKET, unix.SO_REUSEADDR, 1})
 	d := net.Dialer{Timeout: 3 * time.Second, LocalAddr: &net.TCPAddr{Port: port}}
 	d.Control = func(_, _ string, socket syscall.RawConn) (err error) {
 		failed := socket.Control(func(fd uintptr) {
-			reuse := unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
-			err = errors.Join(reuse, unix.SetsockoptInt(int(fd), level, option, ttl))
+			for _, o := range options {
+				err = errors.Join(err, unix.SetsockoptInt(int(fd), o.level, o.name, o.value))
+			}
 		})
 		return errors.Join(failed, err)
 	}
@@ -196,6 +209,32 @@ func TestOldEntriesCaptureNoNewConnections(t *testing.T) {
 	c.expect("alive", "the address is back on the first node", conns)
 }
 
+// A node has missed the end of its connections. The kernel does not find a packet invalid if its sequence number and its
+// acknowledgement are both below those of an entry. The server chooses the latter at random.
+func TestEntriesOfConnectionsThatEndedUnseenCaptureNoNewOnes(t *testing.T) {
+	for name, entry := range map[string]string{"on the entry node": "n1", "on a node that is asked": "n2"} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.steers()
+			c.owned("n1")
+			var old []*conn
+			for i := range 40 {
+				old = append(old, c.dial(vips[i%2], 64, 20000+i, beginningAt(2_000_000_000)...))
+			}
+			c.nft("n3", "table inet away { chain in { type filter hook prerouting priority -300; tcp flags rst drop; }; }")
+			c.owned("n3")
+			var conns []*conn
+			for i, one := range old {
+				one.Conn.(*net.TCPConn).SetLinger(0)
+				one.Close()
+				conns = append(conns, c.dial(vips[i%2], 64, 20000+i, beginningAt(1_000_000_000)...))
+			}
+			c.owned(entry)
+			c.expect("alive", "the first node is back", conns)
+		})
+	}
+}
+
 // The segment is invalid for the node that has the connection, and the new owner would answer it with a reset.
 func TestSegmentOutsideTheWindowBreaksNoConnectionAfterAMove(t *testing.T) {
 	c := newCluster(t)
@@ -224,6 +263,38 @@ func TestNodesWithoutSpeakersKeepTheirConnections(t *testing.T) {
 	c.steers()
 	c.owned("n3")
 	c.expect("alive", "the rules of both former owners have expired", conns)
+}
+
+// n1 was dead when the speaker of n2 wrote its last rules. Now it is back, serves its share, and asks n2 before n3.
+func TestNodeWithOldRulesAnswersANodeThatItDoesNotKnow(t *testing.T) {
+	for name, lasting := range map[string]time.Duration{"they still work": wholeTest, "they have expired": 0} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.owned("n3")
+			c.nodes, c.others = c.nodes[1:], c.nodes[:1]
+			c.steers("n2", "n3")
+			conns, old := c.connect(20), c.table("n2")
+			c.nodes, c.others = slices.Concat(c.others, c.nodes), nil
+			c.drivers["n2"].Lasting = lasting
+			c.steers("n1")
+			c.in("n2", func() error { return c.drivers["n2"].Apply(old) })
+			c.expect("alive", "n1 serves", conns)
+		})
+	}
+}
+
+// No other speaker has taken over its addresses yet.
+func TestEntryNodeWhoseRulesHaveJustExpiredStillSearches(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers("n2", "n3")
+	conns := c.connect(20)
+	c.drivers["n1"].Lasting = 0
+	c.steers("n2", "n3")
+	c.expect("alive", "the rules of the entry node have expired", conns)
+	c.drivers["n1"].Lasting = -steering.Lasting
+	c.steers("n2", "n3")
+	c.expect("reset", "a minute later", conns)
 }
 
 // A bond in mode balance-alb sends from the address of one of its ports.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	. "heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // builder collects the parts of a table. Each is added once, when a rule first needs it.
@@ -86,11 +87,15 @@ func (b *builder) counter(name string) Count {
 	return Count{Counter: name}
 }
 
-const deadlineChain = "deadline"
+const deadlineChain, searchDeadlineChain = "deadline", "search-deadline"
 
-// untilDeadline returns a rule that accepts all packets after the deadline.
-func (b *builder) untilDeadline() Rule {
-	return NewRule(Jump(b.chain(deadlineChain, func() []Rule { return deadlineRules(b.deadline) })))
+// deadlines has for each of these chains how long after the deadline it ends the rules. Searches go on for longer, because the
+// node has passed on new connections until then. They would be reset before its addresses have moved.
+var deadlines = map[string]time.Duration{deadlineChain: 0, searchDeadlineChain: steering.Lasting}
+
+// until returns a rule that accepts all packets after one of the deadlines.
+func (b *builder) until(chain string) Rule {
+	return NewRule(Jump(b.chain(chain, func() []Rule { return deadlineRules(b.deadline.Add(deadlines[chain])) })))
 }
 
 func deadlineRules(deadline time.Time) []Rule {

@@ -59,7 +59,7 @@ func (n node) addEgress(b *builder, v version) {
 }
 
 func (e egress) translate() []Rule {
-	deadline := e.untilDeadline()
+	deadline := e.until(deadlineChain)
 	pods := e.verdicts("pods", e.version, slices.Values(e.translated), func(pod netip.Addr) Verdict {
 		addr := e.Egress.Pods[pod].Address
 		return Goto(e.chain(nameWith("exit", addr), func() []Rule { return e.exit(addr) }))

@@ -32,7 +32,8 @@ var (
 	vip4, vip6 = netip.MustParseAddr("192.0.2.100"), netip.MustParseAddr("2001:db8:1::100")
 	pod4, pod6 = netip.MustParseAddr("10.244.1.2"), netip.MustParseAddr("fd00:10:244:1::2")
 	deadline   = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	kernel     = Kernel{Interfaces: map[string]int{"eth0": 10, "eth1": 11}, Uplinks: []string{"eth0"}}
+	kernel     = Kernel{Interfaces: map[string]int{"eth0": 10, "eth1": 11}, Uplinks: []string{"eth0"}, Timeouts: timeouts}
+	timeouts   = []time.Duration{10 * time.Second, 2 * time.Minute, 24 * time.Hour}
 	ways       = []Way{
 		{ruleset.Interface{Name: "eth0", Index: 10}, macOf(0, 1), 9000, []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}},
 		{ruleset.Interface{Name: "eth1", Index: 11}, macOf(1, 1), 1500, []netip.Prefix{netip.MustParsePrefix("2001:db8:2::11/64")}},
@@ -81,7 +82,7 @@ func withEgress() steering.Table {
 func examples() map[string][]ruleset.Table {
 	own := map[netip.Addr]netip.Addr{vip4: netip.MustParseAddr("192.0.2.11"), vip6: netip.MustParseAddr("2001:db8:1::11")}
 	withoutRules := threeNodes()
-	withoutRules.Links[0].Peers[1].NoRules = true
+	withoutRules.Links[0].Peers[1].NoRelay = true
 	return map[string][]ruleset.Table{
 		"entry-node":    Steering("herald", threeNodes(), kernel, deadline),
 		"all-nodes":     Steering("herald", allNodes(), kernel, deadline),

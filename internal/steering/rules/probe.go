@@ -64,7 +64,7 @@ func (n node) ownPath() path {
 // ownProbes returns the rules that send a probe on ownPath, and count it when it arrives as it should.
 func (s steer) ownProbes() []Rule {
 	p := s.ownPath()
-	send := s.chain("probe-to-self", func() []Rule { return []Rule{s.rewrite(p, Loopback)} })
+	send := s.chain("probe-to-self", func() []Rule { return []Rule{s.rewrite(p.link, Raw(p.MAC[:]...), Loopback)} })
 	arrive := s.chain("probe-from-self", func() (rules []Rule) {
 		for _, v := range versions {
 			isOwn := NewRule(Is(v.source, v.foreign()), Is(TCPDestinationPort, Uint16(SelfPort(s.name))))

@@ -83,7 +83,7 @@ func ReturnPath(t steering.Table, ways []Way, deadline time.Time) Table {
 // untagged returns the first rules of each interface.
 func untagged(b *builder) []Rule {
 	return []Rule{
-		b.untilDeadline(),
+		b.until(deadlineChain),
 		NewRule(Is(RawEtherType, Raw(0x81, 0x00)), Accept).Because("802.1Q: it belongs to a VLAN interface"),
 		NewRule(Is(RawEtherType, Raw(0x88, 0xa8)), Accept).Because("802.1ad"),
 	}
@@ -103,7 +103,7 @@ func macsWithoutRules(t steering.Table) (out []Element) {
 	seen := map[network.MAC]bool{}
 	for _, l := range t.Links {
 		for _, p := range l.Peers {
-			if p.NoRules && !seen[p.MAC] {
+			if p.NoRelay && !seen[p.MAC] {
 				out, seen[p.MAC] = append(out, Element{Key: Raw(p.MAC[:]...)}), true
 			}
 		}
@@ -234,7 +234,7 @@ func addressTo(key Expression, hops string) Assign {
 	return Assign{Field: RawDestinationMAC, To: Mapped{Key: key, Map: hops}}
 }
 
-// notRelayed returns the rules that leave an answer on the way w if its hop is a node without rules. That node would take it for
+// notRelayed returns the rules that leave an answer on the way w if its hop is a node without a return path. That node would take it for
 // the first packet of a connection from the address, and then not translate the client's packets.
 func (r returnPath) notRelayed(w Way, others []Way) (rules []Rule) {
 	if len(r.unable) == 0 {

@@ -4,9 +4,9 @@
 // those that other nodes serve (steer.go, answers.go). Those of the two IP versions search for connections that this node
 // does not know (search.go), and translate connections of pods (egress.go). Probes show whether this works (probe.go).
 //
-// The rules have a deadline, after which the node serves all packets that reach it. It is a time of day, so that rules from
-// a saved file have no effect either. Two things have no deadline: a node sends back packets about which it is asked, and
-// it drops what the egress policy Required forbids.
+// The rules have a deadline, after which the node serves all new connections that reach it. Searches end a minute later. It is a
+// time of day, so that rules from a saved file have no effect either. Two things have no deadline: a node sends back
+// packets about which it is asked, and it drops what the egress policy Required forbids.
 package rules
 
 import (
@@ -25,6 +25,8 @@ type Kernel struct {
 	Uplinks []string
 	// TEE means that only iptables' target can copy packets. NoRandom means that rules have no random numbers.
 	TEE, NoRandom bool
+	// Timeouts are those for which a packet can renew the entry of a TCP connection, sorted. They are empty if one is unknown.
+	Timeouts []time.Duration
 }
 
 // node is what all parts of the three tables are built from.
@@ -58,9 +60,11 @@ func Absent(name string) []Table {
 func Renewed(tables []Table, deadline time.Time) []Table {
 	tables = slices.Clone(tables)
 	for i, t := range tables {
-		if at := slices.IndexFunc(t.Chains, func(c Chain) bool { return c.Name == deadlineChain }); at >= 0 {
-			tables[i].Chains = slices.Clone(t.Chains)
-			tables[i].Chains[at].Rules = deadlineRules(deadline)
+		tables[i].Chains = slices.Clone(t.Chains)
+		for at, c := range t.Chains {
+			if later, is := deadlines[c.Name]; is {
+				tables[i].Chains[at].Rules = deadlineRules(deadline.Add(later))
+			}
 		}
 	}
 	return tables

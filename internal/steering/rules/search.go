@@ -20,8 +20,8 @@ import (
 const (
 	// askTTL asks whether the receiver knows the connection.
 	askTTL = 148
-	// unsureTTL is like backTTL, but the packet is invalid for the sender. It may be outside the window of a connection that the
-	// sender has, or belong to a newer connection from the same port.
+	// unsureTTL is like backTTL, but the packet does not fit an entry of the sender. It may be outside the window
+	// of that connection, or belong to a newer connection from the same port.
 	unsureTTL = 144
 	// backTTL says that the sender does not know the connection.
 	backTTL = 143
@@ -40,8 +40,10 @@ const (
 	floodTime          = time.Second
 	// foundTime is how long a connection that was found is searched for despite a flood, after its last packet.
 	foundTime = 10 * time.Minute
-	// unsureTime is longer than any search.
-	unsureTime = time.Second
+	// searchTime is longer than any search.
+	searchTime = time.Second
+	// renewedWithin is the time that a packet may need from connection tracking to the rules. A slower one is searched for in vain.
+	renewedWithin = 100 * time.Millisecond
 	// maxRemembered limits each of these memories. A connection needs about 100 bytes.
 	maxRemembered = 1 << 16
 )
@@ -77,17 +79,40 @@ const SearchChain = "prerouting"
 func (s search) addEntry() {
 	s.hook(SearchChain, Hook{Type: Filter, At: Prerouting, Priority: afterTracking}, func() []Rule {
 		unknown := Goto(s.chain("unknown", s.unknown))
-		return []Rule{
-			NewRule(AnyFlag{Field: State, Flags: InvalidOrNew}, FlagsDiffer{Field: TCPFlags, From: SYN, Among: SYNACK}, unknown),
+		return append([]Rule{
+			NewRule(AnyFlag{Field: State, Flags: InvalidOrNew}, notFirst, unknown),
 			NewRule(AnyFlag{Field: State, Flags: Invalid}, Is(Transport, s.icmp), unknown).Because("an error about a connection"),
-		}
+		}, s.unlessRenewed(unknown)...)
 	})
+}
+
+// notFirst matches the TCP packets that do not open a connection.
+var notFirst = FlagsDiffer{Field: TCPFlags, From: SYN, Among: SYNACK}
+
+// unlessRenewed returns the rules that give a verdict for packets that have an entry, but do not fit it. The entry may be that of
+// an earlier connection from the same port. Since Linux 6.1, the kernel takes a quarter of such packets for old duplicates, and
+// not for invalid ones. The only sign is that it does not renew the entry, whose expiration then differs from all timeouts.
+func (s search) unlessRenewed(then Verdict) []Rule {
+	timeouts := s.kernel.Timeouts
+	if len(timeouts) == 0 || timeouts[0] <= renewedWithin || slices.Max(timeouts) > MaxDuration {
+		return nil
+	}
+	longest, others := timeouts[len(timeouts)-1], timeouts[:len(timeouts)-1]
+	chain := s.chain("unless-renewed", func() (rules []Rule) {
+		for _, t := range slices.Backward(others) { // nft would list a range in whole seconds
+			after, before := Duration(t-renewedWithin), Duration(t+time.Millisecond)
+			rules = append(rules, NewRule(Above(Expiration, after), Below(Expiration, before), Accept))
+		}
+		return append(rules, NewRule(then).Because("the packet does not fit the entry"))
+	})
+	expiresEarlier := Below(Expiration, Duration(longest-renewedWithin))
+	return []Rule{NewRule(AnyFlag{Field: State, Flags: Established}, expiresEarlier, notFirst, Goto(chain))}
 }
 
 // unknown returns the rules for packets of connections that this node does not know.
 func (s search) unknown() []Rule {
-	asked := s.question()
-	deadline := s.untilDeadline()
+	asked := append([]Rule{s.question()}, s.fromStrangers(Goto(s.chain("asked", s.asked)))...)
+	deadline := s.until(searchDeadlineChain)
 	searches := map[netip.Addr]Verdict{}
 	for _, one := range s.Searches {
 		if one = s.reachable(one); len(one.Addresses) > 0 {
@@ -103,7 +128,7 @@ func (s search) unknown() []Rule {
 		}
 		return Accept
 	})
-	return []Rule{asked, deadline, NewRule(VerdictMap{Key: s.destination, Map: addresses}).Because("accept: no other node holds it")}
+	return append(asked, deadline, NewRule(VerdictMap{Key: s.destination, Map: addresses}).Because("accept: no other node holds it"))
 }
 
 // question returns the rule for a packet about which another node asks.
@@ -115,11 +140,15 @@ func (s search) question() Rule {
 // asked returns the rules that send a packet back to the node that has asked.
 func (s search) asked() []Rule {
 	senders := s.set(Set{Name: "senders", Key: Concat{EtherSource}, Data: Verdicts}, func() []Element { return s.byMAC(s.passTo) })
-	return []Rule{
+	rules := []Rule{
 		NewRule(s.sendWith(backTTL)),
-		NewRule(AnyFlag{Field: State, Flags: Invalid}, s.sendWith(unsureTTL)).Because("perhaps outside a window"),
+		NewRule(AnyFlag{Field: State, Flags: InvalidOrEstablished}, s.sendWith(unsureTTL)).Because("perhaps outside a window"),
 		NewRule(VerdictMap{Key: EtherSource, Map: senders}).Because("back to the node that asks"),
 	}
+	if len(s.strangers()) > 0 {
+		rules = append(rules, NewRule(s.toLoopback(s.kernel), Drop).Because("back to a node that is new to this one"))
+	}
+	return rules
 }
 
 // byMAC returns an element for each MAC address of the other nodes. verdict is nil for a set.
@@ -192,7 +221,7 @@ func (s search) askInTurn(one steering.Search) (rules []Rule) {
 	if len(one.Copy) > 0 {
 		rules = append(rules, NewRule(Below(s.ttl, Uint8(earlierCopyTTL+1)), Drop).Because("a copy begins no search"))
 	} else if one.Last == "" {
-		rules = append(rules, NewRule(Is(s.ttl, Uint8(unsureTTL)), s.remember(Update, s.unsure(), unsureTime)))
+		rules = append(rules, NewRule(Is(s.ttl, Uint8(unsureTTL)), s.remember(Update, s.unsure(), searchTime)))
 	}
 	for i, node := range one.Ask {
 		for _, mac := range s.macsOf(node) {

@@ -38,15 +38,19 @@ func (p path) chain() string { return identifier("to", p.Node+"_"+p.link.Interfa
 
 // paths returns the other nodes of each link. Those that have just been deleted are left out.
 func (n node) paths() (out []path) {
-	first := firstPriority(n.name)
 	for l, link := range n.Links {
 		for _, peer := range link.Peers {
 			if i, known := slices.BinarySearch(n.Nodes, peer.Node); known {
-				out = append(out, path{peer, link, Class(first + uint32(l*len(n.Nodes)+i))})
+				out = append(out, path{peer, link, n.priority(l, i)})
 			}
 		}
 	}
 	return out
+}
+
+// priority returns the priority of a path, by the indices of its link and its node.
+func (n node) priority(link, node int) Value {
+	return Class(firstPriority(n.name) + uint32(link*len(n.Nodes)+node))
 }
 
 // priorities is how many priorities belong to the tables of one name.
@@ -69,8 +73,8 @@ type steer struct {
 func (n node) netdevTable() Table {
 	s := steer{n, newBuilder(Netdev, n.name, n.deadline), n.paths()}
 	s.hook("from-searches", Hook{Type: Filter, At: Ingress, Device: Loopback, Priority: beforeTracking}, s.fromSearches)
-	egress := len(n.Egress.Addresses) > 0 && len(n.Links) > 0
-	if egress || len(n.Sets) > 0 {
+	egress := n.hasEgress()
+	if n.hasIngress() {
 		for _, l := range n.Links {
 			s.addIngress(l)
 		}
@@ -82,6 +86,11 @@ func (n node) netdevTable() Table {
 	}
 	return s.builder.Table
 }
+
+func (n node) hasEgress() bool { return len(n.Egress.Addresses) > 0 && len(n.Links) > 0 }
+
+// hasIngress reports whether the netdev table sees the packets that arrive on the links.
+func (n node) hasIngress() bool { return n.hasEgress() || len(n.Sets) > 0 }
 
 // fromSearches returns the rules that send packets from the loopback interface to other nodes.
 func (s steer) fromSearches() []Rule {
@@ -97,6 +106,9 @@ func (s steer) byPriority() Rule {
 		for _, p := range s.paths {
 			out = append(out, Element{Key: p.priority, Data: s.send(p)})
 		}
+		for _, p := range s.strangers() {
+			out = append(out, Element{Key: p.priority, Data: s.sendToStranger(p.link)})
+		}
 		return out
 	})
 	return NewRule(VerdictMap{Key: Priority, Map: paths})
@@ -105,14 +117,15 @@ func (s steer) byPriority() Rule {
 // send returns the verdict that sends a frame on a path.
 func (s steer) send(p path) Verdict {
 	return Goto(s.chain(p.chain(), func() []Rule {
-		return []Rule{NewRule(IsNot(InputInterface, Loopback.Value()), s.count(p.Node)), s.rewrite(p, s.device(p.link.Interface))}
+		count := NewRule(IsNot(InputInterface, Loopback.Value()), s.count(p.Node))
+		return []Rule{count, s.rewrite(p.link, Raw(p.MAC[:]...), s.device(p.link.Interface))}
 	}))
 }
 
-// rewrite returns the rule that sends a frame through an interface, with the MAC addresses of a path.
-func (s steer) rewrite(p path, device Interface) Rule {
+// rewrite returns the rule that sends a frame through an interface, from this node's MAC address on a link to another one.
+func (s steer) rewrite(l steering.Link, to Expression, device Interface) Rule {
 	return NewRule(
-		Assign{Field: RawSourceMAC, To: Raw(p.link.MAC[:]...)}, Assign{Field: RawDestinationMAC, To: Raw(p.MAC[:]...)},
+		Assign{Field: RawSourceMAC, To: Raw(l.MAC[:]...)}, Assign{Field: RawDestinationMAC, To: to},
 		Assign{Field: Priority, To: Class(interactive)}, Copy{Device: device}, Drop,
 	).Because("with other MAC addresses")
 }
@@ -121,7 +134,11 @@ func (s steer) rewrite(p path, device Interface) Rule {
 func (s steer) addIngress(l steering.Link) {
 	hook := Hook{Type: Filter, At: Ingress, Device: s.device(l.Interface), Priority: beforeTracking}
 	s.hook(identifier("ingress", l.Interface), hook, func() []Rule {
-		rules := []Rule{NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it"), s.untilDeadline()}
+		rules := []Rule{NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it")}
+		if len(l.Peers) > 0 {
+			rules = append(rules, s.rememberStrangers(l)...)
+		}
+		rules = append(rules, s.until(deadlineChain))
 		steer := func(v version) Verdict {
 			return Goto(s.chain(identifier("steer"+v.name, l.Interface), func() []Rule { return s.steered(l, v) }))
 		}
