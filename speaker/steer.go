@@ -26,7 +26,8 @@ import (
 func steer(ctx context.Context) error {
 	flags := cmdline.New("speaker steer", "Distributes connections to all nodes, as the speaker in the same pod says.")
 	socket := flags.String("steering-socket", "/run/herald/steering.sock", "`file` of the Unix socket to listen on")
-	steers := flags.Bool("steer-connections", true, "distribute connections to the nodes that serve them. If false, answers still leave by the way that the requests came")
+	steers := flags.Bool("steer-connections", true, "pass packets to the nodes that serve their connections. If false, each node serves what reaches it")
+	returns := flags.Bool("return-path", true, "send answers back by the way that the requests came. If false, they follow the routes of the node")
 	health := flags.String("health-bind", "", "`address:port` of /healthz, for a liveness probe. Empty: none")
 	if err := flags.Parse(os.Args[2:]); err != nil {
 		return err
@@ -41,11 +42,15 @@ func steer(ctx context.Context) error {
 		proxy:   &proxy.Rules{Look: proxy.Find},
 		returns: nft.Return{Lasting: steering.Lasting},
 		off:     !*steers,
+		routed:  !*returns,
 	}
 	if k.off { // the container before this one may have steered
 		if err := privilege.With(privilege.NetAdmin, k.driver.Leave); err != nil {
 			level.Warn(logger).Log("msg", "tables of an earlier container may remain on this node", "err", err)
 		}
+	}
+	if k.routed { // a kernel that refuses this has no table, or one that expires
+		_ = privilege.With(privilege.NetAdmin, k.returns.Remove)
 	}
 	if *health != "" {
 		go serveHealth(ctx, *health, *socket, logger)
@@ -76,9 +81,11 @@ type kernel struct {
 	unanswered conntrack.Unanswered
 	idle       bool // there is nothing to distribute, and driver has no tables
 	off        bool // it only returns answers
+	routed     bool // answers follow the routes
 }
 
-func (k *kernel) Steers() bool { return !k.off }
+func (k *kernel) Steers() bool  { return !k.off }
+func (k *kernel) Returns() bool { return !k.routed }
 
 func (k *kernel) Return(t steering.Table) ([]string, error) {
 	err := privilege.With(privilege.NetAdmin, func() error {

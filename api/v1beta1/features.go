@@ -55,7 +55,7 @@ const (
 // The reasons of a Feature, and of the conditions SpeakerNotSteering and SpeakerReturnPathLost.
 const (
 	ReasonNoContainer            = "NoContainer"            // the speaker's pod has no steering container
-	ReasonDisabled               = "Disabled"               // the container runs with --steer-connections=false
+	ReasonDisabled               = "Disabled"               // the container runs with --steer-connections=false or --return-path=false
 	ReasonContainerNotAnswering  = "ContainerNotAnswering"  // it hangs or is gone
 	ReasonNoKubeProxy            = "NoKubeProxy"            // packets do not pass the packet filter, as with eBPF
 	ReasonKernelOptionMissing    = "KernelOptionMissing"    // the kernel lacks an option or a module

@@ -42,7 +42,7 @@ const (
 	// SpeakerLinkSilent: no neighbor answers on some interfaces. Omitted otherwise.
 	SpeakerLinkSilent = "LinkSilent"
 	// SpeakerNotSteering: the node serves only what reaches it, although an advertisement has all nodes serve its addresses, or
-	// because steering has failed on it. Omitted otherwise.
+	// because its steering container does not answer. Omitted otherwise.
 	SpeakerNotSteering = "NotSteering"
 	// SpeakerReturnPathLost: answers follow the node's routes, because the return path has failed on it. Omitted otherwise.
 	SpeakerReturnPathLost = "ReturnPathLost"

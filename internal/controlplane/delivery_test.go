@@ -25,6 +25,7 @@ import (
 type unsteered struct{ agent.Kernel }
 
 func (unsteered) Apply(steering.Table) error              { return errors.New("not in this test") }
+func (unsteered) Returns() bool                           { return true }
 func (unsteered) Return(steering.Table) ([]string, error) { return nil, nil }
 func (unsteered) Flushed() bool                           { return false }
 func (unsteered) Steers() bool                            { return true }

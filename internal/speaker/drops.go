@@ -41,7 +41,8 @@ type kernelFacts struct {
 	wasFull  time.Time              // when it was last found full
 	bridged  string                 // see filteredGuests
 	v4, v6   routing
-	ways     []string // the interfaces by which requests come or answers leave, if they follow the routes
+	exits    []string // the interfaces of the default routes
+	ways     []string // these, and those by which requests come
 
 	tableFull func() (limit int, full bool)
 	uplinks   func(v4 bool) []string // see netmon.Uplinks
@@ -104,9 +105,8 @@ type routing struct {
 func (r *reportPart) updateRoutes() {
 	uplinks4, uplinks6 := r.uplinks(true), r.uplinks(false)
 	four, six := len(uplinks4) > 0, len(uplinks6) > 0
-	r.ways = slices.Concat(uplinks4, uplinks6, r.loop.entries())
-	slices.Sort(r.ways)
-	r.ways = slices.Compact(r.ways)
+	r.exits = union(uplinks4, uplinks6)
+	r.ways = union(r.exits, r.loop.entries())
 	for _, f := range []struct {
 		*routing
 		v4, has, other bool
@@ -131,6 +131,11 @@ func (r *reportPart) updateRoutes() {
 			}
 		}
 	}
+}
+
+// union returns the names of two lists, sorted and each once.
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
 // missingRoutes says which clients get no replies; "" if all do.

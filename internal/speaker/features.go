@@ -74,8 +74,8 @@ func (s *steeringPart) problems() []problem.Report {
 	}
 }
 
-// notSteering returns the reason and the message of the condition NotSteering. A node that cannot steer at all works as it does
-// without the container. That calls for action only if an advertisement has distribution AllNodes.
+// notSteering returns the reason and the message of the condition NotSteering. A node that cannot steer works as it does without
+// the container, which is there by default. That calls for action only if an advertisement has distribution AllNodes.
 func (s *steeringPart) notSteering() steering.Fault {
 	status, cfg := s.status(), s.state.Config
 	asked := slices.ContainsFunc(cfg.L2Advertisements, func(a config.L2Advertisement) bool { return a.AllNodes }) ||
@@ -86,8 +86,6 @@ func (s *steeringPart) notSteering() steering.Fault {
 		return steering.Fault{}
 	case status.Phase == steering.Silent:
 		fault.Message = "The rules of this node no longer follow changes, and expire after a minute: " + fault.Message
-	case status.Phase == steering.Following:
-		fault.Message = "This node only serves the connections that reach it, and they break when an address moves: " + fault.Message
 	case asked:
 		fault.Message = "An advertisement has distribution AllNodes, but this node only serves the connections that reach it: " +
 			fault.Message

@@ -68,7 +68,8 @@ func (l *Loop) completed(h gossip.Health) gossip.Health {
 // node steers. Otherwise, a move would break the connections that still work.
 func (l *Loop) impaired() (f network.Families) {
 	status := l.steering.status()
-	needsRules := l.steering.relays || len(l.report.ways) > 1 && !status.Returned.Fault.Exists()
+	returns := len(l.report.ways) > 1 && !status.Returned.Off && !status.Returned.Fault.Exists()
+	needsRules := l.steering.relays || returns
 	switch {
 	case status.Outdated && needsRules || l.steering.hasLostReturnPath():
 		return network.Families{IPv4: true, IPv6: true}

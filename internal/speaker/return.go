@@ -1,8 +1,11 @@
 package speaker
 
 import (
+	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
@@ -43,7 +46,13 @@ func (r *reportPart) returnFault() steering.Fault {
 	switch {
 	case status.Returned.Fault.Exists():
 		return status.Returned.Fault
-	case works || len(r.ways) < 2 || status.Fault.Reason == v1beta1.ReasonDisabled:
+	case works || len(r.ways) < 2:
+		return steering.Fault{}
+	case status.Returned.Off && status.Phase != steering.Refusing:
+		message := fmt.Sprintf("the return path is off: requests arrive on %s, and the default route uses %s",
+			strings.Join(r.loop.entries(), ", "), cmp.Or(strings.Join(r.exits, ", "), "no interface"))
+		return steering.Fault{Reason: v1beta1.ReasonDisabled, Message: message}
+	case status.Fault.Reason == v1beta1.ReasonDisabled: // only steering is off
 		return steering.Fault{}
 	}
 	return status.Fault

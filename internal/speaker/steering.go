@@ -129,10 +129,10 @@ func (s *steeringPart) describe(h *network.Health) {
 		return
 	}
 	status := s.status()
-	h.Ports, h.Lingering, h.Outdated = s.serving.SourcePorts(), status.Lingering, status.Outdated
+	h.Ports, h.Lingering, h.Outdated = s.serving.SourcePorts(), status.Held(), status.Outdated
 	h.Steers = status.Steers() && !s.ended
 	h.Echoes = status.Phase == steering.Following && status.Verdict.Echoes && !s.ended
-	h.SteppedBack = status.Verdict.Fault.Exists()
+	h.SteppedBack, h.NoReturnPath = status.Verdict.Fault.Exists(), status.Returned.Off
 	h.Rules = network.NoRules
 	if status.Verdict.Works && !s.ended { // the rules stay in the kernel while the container restarts or hangs
 		h.Rules = network.AnsweringRules

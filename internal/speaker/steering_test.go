@@ -140,6 +140,8 @@ func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
 		{story: "and all nodes are to serve", statuses: []steering.Status{refusing}, allNodes: true,
 			state: v1beta1.FeatureUnavailable, condition: "NotSteering NoKubeProxy"},
 		{story: "the network filters sources", statuses: []steering.Status{filtered}, state: v1beta1.FeatureUnavailable,
+			health: network.Health{SteppedBack: true, Echoes: true}},
+		{story: "and all nodes are to serve", statuses: []steering.Status{filtered}, allNodes: true, state: v1beta1.FeatureUnavailable,
 			condition: "NotSteering SourceFiltered", health: network.Health{SteppedBack: true, Echoes: true}},
 		{story: "it hangs", statuses: []steering.Status{silent}, state: v1beta1.FeatureUnavailable,
 			condition: "NotSteering ContainerNotAnswering", health: network.Health{Rules: network.AnsweringRules}},
@@ -149,6 +151,10 @@ func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
 		{story: "and with them the return path", statuses: []steering.Status{with(silent, func(s *steering.Status) { s.Outdated = true })},
 			ways: []string{"eth0", "eth1"}, state: v1beta1.FeatureUnavailable, condition: "NotSteering ContainerNotAnswering",
 			health: network.Health{Rules: network.AnsweringRules, Outdated: true, Impaired: both}},
+		{story: "but it is off",
+			statuses: []steering.Status{with(silent, func(s *steering.Status) { s.Outdated, s.Returned.Off = true, true })},
+			ways:     []string{"eth0", "eth1"}, state: v1beta1.FeatureUnavailable, condition: "NotSteering ContainerNotAnswering",
+			health: network.Health{Rules: network.AnsweringRules, Outdated: true, NoReturnPath: true}},
 		{story: "the kernel has no egress hook", statuses: []steering.Status{returning(steers, noHook)}, allNodes: true,
 			state: v1beta1.FeatureActive, health: network.Health{Steers: true, Echoes: true, Rules: network.AnsweringRules}},
 		{story: "the return path is lost",
@@ -232,7 +238,7 @@ func TestNodeReportsWhetherEgressWorks(t *testing.T) {
 
 func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 	one, two := []string{"eth0"}, []string{"eth0", "eth1"}
-	both := steering.Returned{Interfaces: two}
+	both, off := steering.Returned{Interfaces: two}, steering.Returned{Off: true}
 	problem := &v1beta1.ReturnPathStatus{Problem: "the node has several networks, but so it is"}
 	for _, c := range []struct {
 		name   string
@@ -248,6 +254,8 @@ func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 			&v1beta1.ReturnPathStatus{Problem: "the node has several networks, but the speaker's pod has no steering container"}},
 		{"eBPF replaces kube-proxy", &fakeSteering{status: refusing}, two, problem},
 		{"the container hangs", &fakeSteering{status: returning(silent, both)}, two, problem},
+		{"one network, and it is off", &fakeSteering{status: returning(steers, off)}, one, nil},
+		{"it is off, and would not work", &fakeSteering{status: returning(refusing, off)}, two, problem},
 	} {
 		l := speakingLoop(t, &fakeBGP{}, false)
 		if c.driver != nil {
@@ -269,6 +277,15 @@ func TestWaysAreThoseOfRequestsAndOfTheDefaultRoute(t *testing.T) {
 		{Name: "eth1", Subnets: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}}}
 	if l.report.updateRoutes(); !slices.Equal(l.report.ways, []string{"eth0", "eth1"}) {
 		t.Errorf("the ways are %v, want eth0 and eth1", l.report.ways)
+	}
+	l.SteerBy(&fakeSteering{status: returning(steers, steering.Returned{Off: true})})
+	const message = "the return path is off: requests arrive on eth1, and the default route uses eth0"
+	want := v1beta1.Feature{State: v1beta1.FeatureOff, Reason: v1beta1.ReasonDisabled, Message: message}
+	if got := l.report.features().ReturnPath; got != want {
+		t.Errorf("the return path is %+v, want %+v", got, want)
+	}
+	if c := meta.FindStatusCondition(l.report.conditions(), v1beta1.SpeakerReturnPathLost); c != nil {
+		t.Errorf("a return path that is off causes the condition %+v", c)
 	}
 }
 

@@ -2,6 +2,7 @@ package steering
 
 import (
 	"net/netip"
+	"reflect"
 
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
@@ -26,6 +27,11 @@ type Egress struct {
 	Hosts []netip.Addr
 }
 
+// HasPortsOf reports whether pods open connections from the same addresses and ports as with another Egress.
+func (e Egress) HasPortsOf(other Egress) bool {
+	return e.Open == other.Open && reflect.DeepEqual(e.Addresses, other.Addresses)
+}
+
 // Holds reports whether connections from this source port belong to pods of this node.
 func (t Table) Holds(port uint16) bool {
 	holders := t.Egress.Holders
@@ -45,7 +51,7 @@ type PortUse struct {
 	// destination cannot have the same port.
 	Used, Ports int
 	Destination string
-	// Elsewhere are ranges other than Egress.Open from which the pods have connections; nil if that is not known since the last Table.
+	// Elsewhere are ranges other than Egress.Open from which the pods have connections; nil if that is not known since Open has changed.
 	Elsewhere *network.PortRanges `json:",omitempty"`
 }
 

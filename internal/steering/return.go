@@ -33,4 +33,6 @@ type Returned struct {
 	Interfaces []string `json:"interfaces,omitempty"`
 	// Fault is why answers follow the routes of the node instead.
 	Fault Fault `json:"fault,omitzero"`
+	// Off means that the container runs with --return-path=false.
+	Off bool `json:"off,omitempty"`
 }

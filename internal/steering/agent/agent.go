@@ -65,8 +65,10 @@ type Kernel interface {
 	Flushed() bool
 	// Unanswered removes the connections from the kernel's table that already had no answer at the last call.
 	Unanswered(steering.Table) error
-	// Steers reports whether to use the other methods, except for Flushed and Return.
+	// Steers reports whether to use the other methods, except for Flushed, Returns and Return.
 	Steers() bool
+	// Returns reports whether to use Return.
+	Returns() bool
 	// Return makes answers leave by the way that the requests came, and returns the interfaces by which answers can leave. It must be called again
 	// and again.
 	Return(steering.Table) (interfaces []string, err error)

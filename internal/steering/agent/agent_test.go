@@ -103,7 +103,8 @@ func (k *kernel) isRemoved() bool {
 	return k.removed
 }
 
-func (k *kernel) Steers() bool { return !k.off }
+func (k *kernel) Steers() bool  { return !k.off }
+func (k *kernel) Returns() bool { return true }
 
 func (k *kernel) Return(t steering.Table) ([]string, error) {
 	if slices.Contains(t.Return.Interfaces, "full0") {
@@ -127,6 +128,25 @@ func (k *kernel) last() (steering.Table, int) {
 		return steering.Table{}, 0
 	}
 	return k.applied[len(k.applied)-1], len(k.applied)
+}
+
+func TestKernelThatLacksAnOptionIsLeftAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		missing := steering.Fault{Reason: v1beta1.ReasonKernelOptionMissing, Message: "the kernel lacks the option FUTURE"}
+		k := &kernel{fails: missing}
+		s := newServer(k, log.NewNopLogger())
+		ask := func() steering.Fault { return s.handle(request{Table: &steering.Table{Self: "n1"}}, nil).Fault }
+		ask()
+		k.fails = nil // its module is installed
+		time.Sleep(optionPause - time.Second)
+		if got := ask(); got != missing {
+			t.Errorf("before the pause ends, the fault is %+v", got)
+		}
+		time.Sleep(time.Second)
+		if got := ask(); got.Exists() {
+			t.Errorf("after the pause, the fault is %+v", got)
+		}
+	})
 }
 
 func eventually(t *testing.T, what string, is func() bool) {
@@ -303,6 +323,7 @@ func TestChangesDoNotWaitForTheUseOfPorts(t *testing.T) {
 	table := steering.Table{Self: "n1", Egress: steering.Egress{Addresses: map[netip.Addr][]netip.Prefix{netip.MustParseAddr("192.0.2.1"): nil}}}
 	for i := range 3 {
 		table.Nodes = append(table.Nodes, fmt.Sprint("n", i))
+		table.Egress.Open.Add(100 + i)
 		c.Steer(table)
 		eventually(t, "a change arrives", func() bool { got, _ := k.last(); return len(got.Nodes) == i+1 })
 		if i == 0 {
@@ -312,12 +333,40 @@ func TestChangesDoNotWaitForTheUseOfPorts(t *testing.T) {
 	if c.Status().PortsElsewhere != nil {
 		t.Error("the use of ports is known before it was read")
 	}
-	close(k.reading)
-	c.Count(true) // this also renews the rules
+	k.reading <- struct{}{}
+	defer close(k.reading) // the next reading does not end before
+	c.Count(true)          // this also renews the rules
 	eventually(t, "ports are almost used up", func() bool { return c.Status().PortsFull != "" })
 	if c.Status().PortsElsewhere != nil {
 		t.Error("ports are known to be free that pods may have used before the last Table")
 	}
+}
+
+// busyKernel makes the container wait for a core.
+type busyKernel struct{ *kernel }
+
+func (k busyKernel) PortUse(t steering.Table) (steering.PortUse, error) {
+	time.Sleep(time.Second)
+	return k.kernel.PortUse(t)
+}
+
+// Until then, the pods of other nodes have no source ports.
+func TestUseOfPortsIsSoonKnownOnABusyNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(busyKernel{&kernel{}}, log.NewNopLogger())
+		go s.updatePortUse(t.Context())
+		table := steering.Table{Egress: steering.Egress{Addresses: map[netip.Addr][]netip.Prefix{netip.MustParseAddr("192.0.2.1"): nil}}}
+		for i := range 2 {
+			table.Egress.Open.Add(100 + i)
+			s.handle(request{Table: &table}, nil)
+			time.Sleep(2 * renewInterval)
+			table.Self += "other changes do not matter"
+			if s.handle(request{Table: &table}, nil).PortUse.Elsewhere == nil {
+				t.Errorf("after change %d of the ports, their use is unknown", i+1)
+			}
+		}
+		time.Sleep(time.Second) // the reading that is under way ends
+	})
 }
 
 func TestUseOfPortsIsReadWithAHundredthOfACore(t *testing.T) {
@@ -398,5 +447,8 @@ func TestPortsAreFullFromTwoThirdsOn(t *testing.T) {
 		if got := portsFull(steering.PortUse{Used: used, Ports: 1000, Destination: "198.51.100.1:443"}); got != want {
 			t.Errorf("%d of 1000 ports are used: full for %q, want %q", used, got, want)
 		}
+	}
+	if got := portsFull(steering.PortUse{Used: 1, Destination: "198.51.100.1:443"}); got != "" {
+		t.Errorf("the node waits for its ports, and they are full for %q", got)
 	}
 }

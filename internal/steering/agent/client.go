@@ -299,7 +299,7 @@ func (c *Client) record(r request, answer response, sent *steering.Table) {
 // portsFull returns the destination for which two thirds of the ports are in use. Connections choose one of the ranges at
 // random, and from then on some find no free port in theirs: they take a second longer.
 func portsFull(u steering.PortUse) string {
-	if u.Used*3 < u.Ports*2 || u.Used == 0 {
+	if u.Used*3 < u.Ports*2 || u.Ports == 0 { // without ports, the pods do not use the address
 		return ""
 	}
 	return u.Destination

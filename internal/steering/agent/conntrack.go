@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/go-kit/log/level"
+	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
@@ -65,21 +66,21 @@ func (s *server) updatePortUse(ctx context.Context) {
 		case <-pause:
 		}
 		s.mu.Lock()
-		table, tables := s.table, s.tables
+		table, ranges := s.table, s.ranges
 		s.mu.Unlock()
 		if pause = nil; len(table.Egress.Addresses) == 0 {
 			continue
 		}
-		began := time.Now()
+		began := cpuTime()
 		use, err := s.kernel.PortUse(table)
-		took := time.Since(began)
+		took := cpuTime() - began
 		pause = time.After(pauseAfter(renewInterval, took))
 		if err != nil {
 			level.Warn(s.logger).Log("msg", "cannot read how many source ports the connections of pods use", "err", err)
 			continue
 		}
 		s.mu.Lock()
-		if s.portUse = use; s.tables != tables {
+		if s.portUse = use; s.ranges != ranges {
 			s.portUse.Elsewhere = nil
 			pause = time.After(pauseAfter(time.Second, took)) // pods wait for it
 		}
@@ -108,9 +109,9 @@ func (s *server) updateLingering(ctx context.Context) {
 		if !steers {
 			continue
 		}
-		began := time.Now()
+		began := cpuTime()
 		lingering, err := s.kernel.Lingering(table)
-		next = time.Now().Add(pauseAfter(0, time.Since(began)))
+		next = time.Now().Add(pauseAfter(0, cpuTime()-began))
 		if err != nil {
 			level.Warn(s.logger).Log("msg", "cannot read which connections this node still has: others may ask it needlessly", "err", err)
 			continue
@@ -127,3 +128,11 @@ func (s *server) updateLingering(ctx context.Context) {
 // pauseAfter returns the time until the kernel's table is read again. With many connections, that takes long. All readings of one kind use at most a
 // hundredth of a core.
 func pauseAfter(least, took time.Duration) time.Duration { return max(least, 100*took) }
+
+// cpuTime returns how much this process has used. The time of day would include its waits for a core, and on a busy node lead to
+// pauses of minutes.
+func cpuTime() time.Duration {
+	var used unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &used) // it fails only for an unknown clock
+	return time.Duration(used.Nano())
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-kit/log/level"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -67,12 +68,23 @@ func (s *server) conclude(o steering.Outcome) {
 	}
 }
 
+// optionPause is the time between two attempts on a kernel that lacks an option. Each one makes the node run modprobe.
+const optionPause = time.Minute
+
 // applyTable gives the Table to the kernel. It steers only with rules that are known to work.
 func (s *server) applyTable() error {
-	if s.judge.Works {
-		return s.kernel.Apply(s.table)
+	if time.Now().Before(s.lacksUntil) {
+		return s.lacks
 	}
-	return s.kernel.Apply(s.table.Withhold())
+	table := s.table
+	if !s.judge.Works {
+		table = table.Withhold()
+	}
+	err := s.kernel.Apply(table)
+	if faultOf(err).Reason == v1beta1.ReasonKernelOptionMissing {
+		s.lacks, s.lacksUntil = err, time.Now().Add(optionPause)
+	}
+	return err
 }
 
 // verdict returns the verdict for the speaker. Without addresses, there are no rules that could be probed.

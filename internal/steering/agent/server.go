@@ -85,11 +85,14 @@ type server struct {
 	kernel      Kernel
 	table       steering.Table
 	tables      int // their number
+	ranges      int // how often they have changed the source ports of pods
 	portUse     steering.PortUse
 	lingering   network.AddressFilter // as last read
 	unread      network.AddressFilter // addresses to which connections may linger since then
 	fault       steering.Fault        // of the last request
 	returnFault steering.Fault
+	lacks       error // says which option the kernel lacks; it is not asked again before lacksUntil
+	lacksUntil  time.Time
 	judge       steering.Judge
 	speakers    map[chan struct{}]bool // each receives a value when the verdict has changed
 	last        bool                   // no other server follows this one, as the last request said
@@ -166,11 +169,18 @@ func (s *server) handle(r request, news chan struct{}) response {
 	s.last, s.speakers[news] = r.Last, true
 	answer, err := s.apply(r)
 	answer.Fault, answer.Verdict = faultOf(err), s.verdict()
-	answer.Returned.Interfaces, err = s.kernel.Return(s.table)
-	answer.Returned.Fault = faultOf(err)
-	answer.Flushed = s.kernel.Flushed()
+	answer.Returned, answer.Flushed = s.applyReturn(), s.kernel.Flushed()
 	s.noteFaults(answer)
 	return answer
+}
+
+// applyReturn is called with the lock held.
+func (s *server) applyReturn() steering.Returned {
+	if !s.kernel.Returns() {
+		return steering.Returned{Off: true}
+	}
+	interfaces, err := s.kernel.Return(s.table)
+	return steering.Returned{Interfaces: interfaces, Fault: faultOf(err)}
 }
 
 // noteFaults remembers the faults of an answer, and logs their changes. Speakers repeat their requests.
@@ -240,7 +250,11 @@ func (s *server) apply(r request) (answer response, err error) {
 			s.unread = s.unread.Or(may)
 			idle.Notify(s.stopped)
 		}
-		s.table, s.portUse.Elsewhere = *r.Table, nil
+		if !r.Table.Egress.HasPortsOf(s.table.Egress) {
+			s.portUse.Elsewhere = nil
+			s.ranges++
+		}
+		s.table = *r.Table
 		s.tables++
 		if len(s.table.Egress.Addresses) > 0 {
 			idle.Notify(s.egress)
