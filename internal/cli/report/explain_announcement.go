@@ -156,7 +156,11 @@ func (e *explainer) routers(o planner.Outlook) {
 // connections describes which nodes serve connections if an advertisement distributes them to all nodes.
 func (e *explainer) connections(o planner.Outlook) {
 	step := Step{Title: "Connections", Address: o.Addr.String(), Verdict: VerdictOK, Text: "distributed to " + Count(len(o.Serving), "node")}
-	if !o.AllNodes || e.skip(step, sceneInputs...) {
+	if !o.AllNodes {
+		e.breakingConnections(o.Addr)
+		return
+	}
+	if e.skip(step, sceneInputs...) {
 		return
 	}
 	all := 0
@@ -175,6 +179,19 @@ func (e *explainer) connections(o planner.Outlook) {
 		}
 	}
 	e.step(step, advice)
+}
+
+// breakingConnections names the announcing nodes that cannot steer. That needs no attention, because nobody has asked for it.
+func (e *explainer) breakingConnections(addr netip.Addr) {
+	step := Step{Title: "Connections", Address: addr.String(), Verdict: VerdictOK}
+	for _, sp := range e.Speakers {
+		if f := sp.Status.Features; f != nil && f.Steering.State == v1beta1.FeatureUnavailable && e.owns(sp.Name, addr) {
+			step.add(fmt.Sprintf("break when they move, because node %s does not steer: %s", sp.Name, f.Steering.Message))
+		}
+	}
+	if step.Text != "" {
+		e.step(step)
+	}
 }
 
 // currentAnnouncements describes what the speakers report.

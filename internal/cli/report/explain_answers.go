@@ -13,13 +13,16 @@ import (
 	"heraldlb.io/herald/internal/reports"
 )
 
+// returnPathOn turns on the return path in a namespace, however Herald was installed.
+const returnPathOn = "kubectl -n %s set env daemonset/herald-speaker -c steering HERALD_RETURN_PATH=true"
+
 // answers describes by which way answers to clients in other networks leave the announcing nodes, unless there is only one.
 func (e *explainer) answers(o planner.Outlook) {
 	step := Step{Title: "Answers", Address: o.Addr.String(), Verdict: VerdictOK}
-	advice := ""
+	advice, isOff := "", false
 	for i := range e.Speakers {
 		sp, text := &e.Speakers[i], ""
-		path := sp.Status.ReturnPath
+		path, features := sp.Status.ReturnPath, sp.Status.Features
 		switch {
 		case !e.owns(sp.Name, o.Addr):
 			continue
@@ -27,6 +30,8 @@ func (e *explainer) answers(o planner.Outlook) {
 			text = fmt.Sprintf("follow the routes of node %s: an advertisement has returnPath Routed", sp.Name)
 		case path == nil:
 			continue
+		case features != nil && features.ReturnPath.Reason == v1beta1.ReasonDisabled:
+			text, isOff = fmt.Sprintf("follow the routes of node %s: %s", sp.Name, path.Problem), true
 		case path.Problem != "":
 			text = fmt.Sprintf("follow the routes of node %s: %s", sp.Name, path.Problem)
 			node := speakerOf(sp)
@@ -38,6 +43,9 @@ func (e *explainer) answers(o planner.Outlook) {
 			text = fmt.Sprintf(format, sp.Name, strings.Join(path.Interfaces, ", "))
 		}
 		step.add(text)
+	}
+	if isOff {
+		step.add(fmt.Sprintf("if clients behind a router time out, turn the return path on: "+returnPathOn, e.Namespace))
 	}
 	if text := e.bypassed(o); text != "" {
 		step.add(text)

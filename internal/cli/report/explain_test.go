@@ -80,6 +80,32 @@ func TestExplainSaysByWhichWayAnswersLeave(t *testing.T) {
 	}
 }
 
+func TestExplainSaysWhatTheDefaultInstallationDoesNotDo(t *testing.T) {
+	s := routed("Established", "Established")
+	s.Namespace = "lb"
+	s.Services[0].Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionTrue}}
+	s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice("n1", "0s 192.0.2.1 Owner BGP")}
+	before := Explain(s, &s.Services[0]).Verdict
+	s.Speakers[0].Status.ReturnPath = &v1beta1.ReturnPathStatus{Problem: "the return path is off"}
+	s.Speakers[0].Status.Features = &v1beta1.Features{
+		Steering:   v1beta1.Feature{State: v1beta1.FeatureUnavailable, Reason: v1beta1.ReasonSourceFiltered, Message: "probes are lost"},
+		ReturnPath: v1beta1.Feature{State: v1beta1.FeatureOff, Reason: v1beta1.ReasonDisabled},
+	}
+	e := Explain(s, &s.Services[0])
+	for _, want := range []string{
+		"break when they move, because node n1 does not steer: probes are lost",
+		"follow the routes of node n1: the return path is off",
+		"kubectl -n lb set env daemonset/herald-speaker -c steering HERALD_RETURN_PATH=true",
+	} {
+		if !strings.Contains(fmt.Sprint(e.Steps), want) {
+			t.Errorf("no step says %q: %+v", want, e.Steps)
+		}
+	}
+	if e.Verdict != before {
+		t.Errorf("the verdict has changed from %s to %s", before, e.Verdict)
+	}
+}
+
 // Missing permissions, for example for Nodes, do not make a working Service fail.
 func TestExplainReportsUnreadInputsAsUnknown(t *testing.T) {
 	for unread, remove := range map[Input]func(*Snapshot){
