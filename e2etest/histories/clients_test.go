@@ -246,6 +246,11 @@ func (f failures) of(addrs []netip.Addr) error {
 
 // tryFromPods tries new connections from the pods, and returns why some failed.
 func (cs *clients) tryFromPods(state plan.State) error {
+	if !state.Frozen(plan.APIServer) { // the pod of a node that has restarted has another address
+		if err := cs.readPods(cs.Context()); err != nil {
+			return err
+		}
+	}
 	var attempts group
 	cs.fromPods(state, &attempts, (*connection).abort)
 	return attempts.wait()

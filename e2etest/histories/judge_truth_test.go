@@ -25,7 +25,7 @@ const reportsFollow = 35 * time.Second
 
 // judgeTruth finds reports that disagree with what the clients see.
 func (p *player) judgeTruth(state plan.State) {
-	if !state.Reports() || p.hasFound(falseAlarm, unreported) {
+	if !state.Reports(p.Cluster) || p.hasFound(falseAlarm, unreported) {
 		return
 	}
 	err := p.within(reportsFollow, func(ctx context.Context) error { return p.compareReports(ctx, state) })

@@ -2,6 +2,7 @@ package histories
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -75,8 +76,10 @@ func (s switches) takeEntries() map[uint16][]string {
 		if elements, err = conn.GetSetElements(set); err != nil {
 			return err
 		}
-		conn.FlushSet(set)
-		return conn.Flush()
+		if len(elements) == 0 {
+			return nil
+		}
+		return errors.Join(conn.SetDeleteElements(set, elements), conn.Flush()) // a flush would lose those that were added since
 	}))
 	entries := map[uint16][]string{}
 	for _, e := range elements {

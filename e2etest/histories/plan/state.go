@@ -75,13 +75,19 @@ func (s State) Serves() bool {
 	return slices.ContainsFunc(s.Pods, s.Sound) && !s.stale && !s.Has(FlushRuleset, Split)
 }
 
-// Reports reports whether heraldctl can know what clients see. One side of a split cannot reach the API server.
-func (s State) Reports() bool { return !s.Frozen(APIServer) && !s.Has(Split) }
+// Reports reports whether heraldctl can know what clients see. That takes a speaker that runs. One side of a split
+// cannot reach the API server.
+func (s State) Reports(c Cluster) bool {
+	return s.runs(Speaker, c.Nodes) && !s.Frozen(APIServer) && !s.Has(Split)
+}
 
 // Controls reports whether a controller runs, which writes the conditions of Services.
-func (s State) Controls() bool {
-	return slices.ContainsFunc(controllerNodes, func(node string) bool {
-		frozen := slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Process == Controller && f.on(node) })
+func (s State) Controls() bool { return s.runs(Controller, controllerNodes) }
+
+// runs reports whether a process runs on one of some nodes, and is connected.
+func (s State) runs(p Process, nodes []string) bool {
+	return slices.ContainsFunc(nodes, func(node string) bool {
+		frozen := slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Process == p && f.on(node) })
 		return !frozen && !s.disconnected(node)
 	})
 }
