@@ -195,7 +195,7 @@ situations-parallel situations-serial: situations-%:
 # These take longer than every change should wait for; what of the pages needs no cluster is part of `make unit`.
 .PHONY: lifecycle docs migration conformance kubeadm plugins
 lifecycle: images-host ## test installation, upgrade and removal, by manifest and chart (root)
-	$(GO) test -count=1 -timeout 45m -v ./e2etest/lifecycle
+	$(GO) test -count=1 -timeout 90m -v ./e2etest/lifecycle
 
 docs: images-host ## run the commands in the documentation on a real cluster (root)
 	$(GO) test -count=1 -timeout 15m -v ./e2etest/docs
@@ -229,7 +229,8 @@ test-long: lifecycle docs migration conformance kubeadm plugins ## run the tests
 	$(GO) test -count=1 -timeout 60m -run '^TestOneAddressForTheAPIServers$$' -v ./e2etest/networks -control-plane-rounds 5
 	$(GO) test -count=1 -timeout 60m -run '^TestBusyNodesKeepTheirRoutes$$|^TestPodsOfLiveNodeStayReady$$' -v ./e2etest -busy $(BUSY)
 	$(GO) test -count=1 -timeout 60m -run '^TestFailedConnectionsAfterNodeDeath$$' -v ./e2etest -deaths 20
-	@$(MAKE) --no-print-directory histories HISTORIES='-new-seeds 30m'
+	@$(MAKE) --no-print-directory histories HISTORIES='-new-seeds 20m'
+	@$(MAKE) --no-print-directory histories HISTORIES='-new-seeds 10m -manifest herald-steering.yaml -run /steering'
 	for mode in nftables iptables; do $(GO) test -count=1 -timeout 90m -run '^TestSteeringThroughputAndLatency$$' -v ./e2etest -proxy-mode $$mode -steering-rounds 20; done
 
 .PHONY: bench

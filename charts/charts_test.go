@@ -112,9 +112,26 @@ func objects(t *testing.T, stream []byte) map[string]object {
 		without(meta, "labels", "helm.sh/chart", "app.kubernetes.io/managed-by")
 		without(meta, "annotations", "helm.sh/resource-policy")
 		sortEnv(t, o)
+		removeEmptyLists(o)
 		out[id] = o
 	}
 	return out
+}
+
+// removeEmptyLists removes what is left of a list whose only element a patch has deleted.
+func removeEmptyLists(value any) {
+	switch v := value.(type) {
+	case object:
+		maps.DeleteFunc(v, func(_ string, field any) bool {
+			removeEmptyLists(field)
+			list, isList := field.([]any)
+			return isList && len(list) == 0
+		})
+	case []any:
+		for _, element := range v {
+			removeEmptyLists(element)
+		}
+	}
 }
 
 func without(meta object, field string, keys ...string) {
@@ -165,6 +182,10 @@ func TestTheChartRendersWhatKustomizeDoes(t *testing.T) {
 		{"as it comes", "", "."},
 		{"its configuration in a ConfigMap", "configSource: configmap", "configmap"},
 		{"without BGP", "bgp: {enabled: false}", "layer2"},
+		{"without steering", "steering: {enabled: false}", "without-steering"},
+		{"with the return path", "returnPath: {enabled: true}", "steering"},
+		{"with the return path, as earlier charts turned it on", "steering: {enabled: true}", "steering"},
+		{"with only the return path", "{steering: {enabled: false}, returnPath: {enabled: true}}", "return-path"},
 		{"that only observes", "observe: true", "observe"},
 		{"with passive peers", "bgp: {passive: true}", "bgp"},
 		{"with guarded metrics", "metrics: {auth: token}", "metrics-auth"},

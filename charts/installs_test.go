@@ -31,7 +31,10 @@ func TestKustomizeInstallsIntoAnyNamespace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{".", "layer2", "bgp", "configmap", "metrics-auth", "secure", "observe", "monitoring", "steering", "return-path"} {
+	for _, dir := range []string{
+		".", "layer2", "bgp", "configmap", "metrics-auth", "secure", "observe", "monitoring",
+		"steering", "without-steering", "return-path",
+	} {
 		t.Run(dir, func(t *testing.T) {
 			overlay, err := filepath.EvalSymlinks(t.TempDir())
 			if err != nil {

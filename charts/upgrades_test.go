@@ -16,7 +16,8 @@ func TestAnUpgradeCanReuseTheValuesOfEarlierCharts(t *testing.T) {
 	if err != nil || len(earlier) == 0 {
 		t.Fatal(earlier, err)
 	}
-	for _, values := range []string{"", "{steering: {enabled: true}, monitoring: {podMonitor: true}, networkPolicy: {enabled: true}}"} {
+	// The earlier values may or may not say whether steering is enabled.
+	for _, values := range []string{"steering: {enabled: false}", "{steering: {enabled: true}, monitoring: {podMonitor: true}, networkPolicy: {enabled: true}}"} {
 		want := rendered(t, values)
 		for _, file := range earlier {
 			got := objects(t, []byte(renderWith(t, file, values)))

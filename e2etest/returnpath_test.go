@@ -4,6 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,7 +27,7 @@ func TestClientsBehindASecondRouterReachServices(t *testing.T) {
 	}
 	own := install.Own(t, root, "e2e-return", lab.Options{Light: true, Gateway: true, Nodes: 2})
 	l, kube := own.Lab, own.Kube
-	if err := install.Manifest(t.Context(), l, kube, manifest(t, "herald-steering.yaml")); err != nil {
+	if err := install.Herald(t.Context(), l, kube, root); err != nil {
 		t.Fatal(err)
 	}
 	advertise := func(path v1beta1.ReturnPath) {
@@ -32,7 +36,7 @@ func TestClientsBehindASecondRouterReachServices(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	advertise(v1beta1.ReturnPathRouted)
+	advertise(v1beta1.ReturnPathSymmetric)
 	if err := own.App(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -54,13 +58,24 @@ func TestClientsBehindASecondRouterReachServices(t *testing.T) {
 			return nil
 		})
 	}
-	for _, a := range all {
-		within(t, time.Minute, func(ctx context.Context) error { return connects(ctx, l, lab.Client, hostPort(a, 80)) })
-		if connects(t.Context(), l, lab.Remote, hostPort(a, 80)) == nil {
-			t.Errorf("a client behind the second router reaches %s although answers follow the routes of the nodes", a)
+	onlyTheLANIsServed := func(why string) {
+		t.Helper()
+		for _, a := range all {
+			within(t, time.Minute, func(ctx context.Context) error { return connects(ctx, l, lab.Client, hostPort(a, 80)) })
+			within(t, time.Minute, func(ctx context.Context) error {
+				if connects(ctx, l, lab.Remote, hostPort(a, 80)) == nil {
+					return fmt.Errorf("a client behind the second router reaches %s although %s", a, why)
+				}
+				return nil
+			})
 		}
 	}
-	advertise(v1beta1.ReturnPathSymmetric)
+	onlyTheLANIsServed("the return path is off")
+
+	if _, err := l.Kubectl(t.Context(), commandOfExplain(t, l, "anywhere")...); err != nil {
+		t.Fatal(err)
+	}
+	within(t, 2*time.Minute, func(ctx context.Context) error { return install.Ready(ctx, kube, len(l.Nodes())) })
 	for _, a := range all {
 		within(t, time.Minute, func(ctx context.Context) error { return connects(ctx, l, lab.Remote, hostPort(a, 80)) })
 		for range 20 {
@@ -69,6 +84,26 @@ func TestClientsBehindASecondRouterReachServices(t *testing.T) {
 			}
 		}
 	}
+
+	advertise(v1beta1.ReturnPathRouted)
+	onlyTheLANIsServed("its advertisement has returnPath Routed")
+}
+
+// commandOfExplain returns the arguments of the kubectl command with which heraldctl explain offers to turn the return path on.
+func commandOfExplain(t *testing.T, l *lab.Lab, service string) (args []string) {
+	t.Helper()
+	offer := regexp.MustCompile(`(?s)requests arrive on eth0, and the default route uses mgmt0.*turn the return path on: kubectl ([^\n]*)`)
+	within(t, time.Minute, func(ctx context.Context) error {
+		program := filepath.Join(root, "bin", "heraldctl")
+		out, err := exec.CommandContext(ctx, program, "explain", "service", service, "--kubeconfig", l.LocalKubeconfig()).Output()
+		found := offer.FindSubmatch(out)
+		if found == nil {
+			return fmt.Errorf("heraldctl explain offers no command (%v):\n%s", err, out)
+		}
+		args = strings.Fields(string(found[1]))
+		return nil
+	})
+	return args
 }
 
 func connects(ctx context.Context, l *lab.Lab, from, to string) error {

@@ -28,7 +28,7 @@ func TestSteeringThroughputAndLatency(t *testing.T) {
 	if *steeringRounds == 0 {
 		t.Skip("a measurement, which needs an idle machine: set the number of rounds with -steering-rounds")
 	}
-	installSteering(t)
+	needsKubeProxy(t)
 	all := newSteeringSetup(t, v1beta1.DistributionAllNodes, local).lan[0]
 	apply(t, append(dualStackPool("direct", 96), l2Advertisement("direct", preferNode("n1"))...))
 	one := addresses(service(t, app.Service{Name: "direct", Selects: "testapp", ExternalTrafficPolicy: string(corev1.ServiceExternalTrafficPolicyLocal),

@@ -24,9 +24,10 @@ func TestSteeringInALargerCluster(t *testing.T) {
 	if nodes <= install.SuiteNodes {
 		t.Skip("needs more nodes: set their number with -nodes")
 	}
+	needsKubeProxy(t)
 	scale(t, "default", "testapp", min(2*install.SuiteNodes, nodes))
 	within(t, time.Minute, func(ctx context.Context) error { return install.DeploymentReady(ctx, kube, "default", "testapp") })
-	installSteering(t)
+	waitForGossip(t)
 	t.Run("few nodes are asked", fewNodesAreAsked)
 	t.Run("planned changes", plannedChangesBreakNothing)
 }

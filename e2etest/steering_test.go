@@ -35,24 +35,12 @@ type steeringSetup struct {
 	ctl    heraldctlFunc
 }
 
-// installSteering installs Herald with steering, and without it again at the end of the test.
-func installSteering(t *testing.T) {
+// needsKubeProxy skips a test of steering where Cilium replaces kube-proxy.
+func needsKubeProxy(t *testing.T) {
 	t.Helper()
 	if options.Network == lab.Cilium {
 		t.Skip("needs kube-proxy, which Cilium replaces on this cluster")
 	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-		defer cancel()
-		if err := install.Herald(ctx, cluster, kube, root); err != nil {
-			t.Error(err)
-		}
-		waitForGossip(t)
-	})
-	if err := install.Manifest(t.Context(), cluster, kube, manifest(t, "herald-steering.yaml"), speakerEnv()...); err != nil {
-		t.Fatal(err)
-	}
-	waitForGossip(t)
 }
 
 // newSteeringSetup creates the Services. Their connections are served by the nodes of a distribution.
@@ -208,7 +196,8 @@ var plannedChanges = []plannedChange{
 // With steering, every node serves a part of the connections, and planned changes break none of them, nor those that pods open with the address of
 // their Service.
 func TestSteeringKeepsConnections(t *testing.T) {
-	installSteering(t)
+	needsKubeProxy(t)
+	waitForGossip(t)
 	s := newSteeringSetup(t, v1beta1.DistributionAllNodes, local)
 	within(t, 20*time.Second, func(ctx context.Context) error {
 		c := probe.Connect(ctx, probe.ConnectConfig{Dial: cluster.Dialer("client"), Address: hostPort(s.lan[0], 80)})

@@ -71,9 +71,8 @@ const accountPrefix = "system:serviceaccount:" + install.Namespace + ":"
 
 // rarelyUsed contains the permissions that Herald does not need in these tests, and the reason for them.
 var rarelyUsed = map[string]string{
-	"herald-controller may get services":                 "after a restore of etcd the cache shows older versions than were written",
-	"herald-speaker may delete speakers.heraldlb.io":     "a Node of the same name can be another one before the garbage collector has seen it",
-	"herald-speaker may get namespaces in herald-system": "only a speaker that stops beside a steering container reads it",
+	"herald-controller may get services":             "after a restore of etcd the cache shows older versions than were written",
+	"herald-speaker may delete speakers.heraldlb.io": "a Node of the same name can be another one before the garbage collector has seen it",
 }
 
 // deniedPeriods contains the periods in which the API server may deny requests because of a test.

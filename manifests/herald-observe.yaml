@@ -700,7 +700,7 @@ spec:
                 description: |-
                   returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
                   router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-                  purpose. Without the steering container of the speakers, all answers are routed.
+                  purpose. Unless the return path of the speakers is turned on, all answers are routed.
                 enum:
                 - Symmetric
                 - Routed
@@ -2351,7 +2351,7 @@ spec:
                 description: |-
                   returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
                   router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-                  purpose. Without the steering container of the speakers, all answers are routed.
+                  purpose. Unless the return path of the speakers is turned on, all answers are routed.
                 enum:
                 - Symmetric
                 - Routed
@@ -3889,6 +3889,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        volumeMounts: []
       hostNetwork: true
       nodeSelector:
         kubernetes.io/os: linux
@@ -3906,6 +3907,7 @@ spec:
         operator: Exists
       - effect: NoExecute
         operator: Exists
+      volumes: []
   updateStrategy:
     rollingUpdate:
       maxUnavailable: 1

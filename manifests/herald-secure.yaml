@@ -700,7 +700,7 @@ spec:
                 description: |-
                   returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
                   router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-                  purpose. Without the steering container of the speakers, all answers are routed.
+                  purpose. Unless the return path of the speakers is turned on, all answers are routed.
                 enum:
                 - Symmetric
                 - Routed
@@ -2351,7 +2351,7 @@ spec:
                 description: |-
                   returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
                   router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-                  purpose. Without the steering container of the speakers, all answers are routed.
+                  purpose. Unless the return path of the speakers is turned on, all answers are routed.
                 enum:
                 - Symmetric
                 - Routed
@@ -4011,6 +4011,8 @@ spec:
               fieldPath: spec.nodeName
         - name: HERALD_METRICS_BIND
           value: :7481
+        - name: HERALD_STEERING_SOCKET
+          value: /run/herald/steering.sock
         - name: HERALD_METRICS_AUTH
           value: token
         image: localhost/herald-speaker:dev
@@ -4054,6 +4056,49 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /run/herald
+          name: steering
+      - args:
+        - steer
+        env:
+        - name: HERALD_HEALTH_BIND
+          value: 127.0.0.1:7482
+        - name: HERALD_RETURN_PATH
+          value: "false"
+        image: localhost/herald-speaker:dev
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          httpGet:
+            host: 127.0.0.1
+            path: /healthz
+            port: 7482
+          periodSeconds: 5
+          terminationGracePeriodSeconds: 1
+          timeoutSeconds: 3
+        name: steering
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 10m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            add:
+            - NET_ADMIN
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+          runAsGroup: 0
+        volumeMounts:
+        - mountPath: /run/herald
+          name: steering
+        - mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+          name: steering
+          readOnly: true
+          subPath: no-token
       hostNetwork: true
       nodeSelector:
         kubernetes.io/os: linux
@@ -4071,6 +4116,11 @@ spec:
         operator: Exists
       - effect: NoExecute
         operator: Exists
+      volumes:
+      - emptyDir:
+          medium: Memory
+          sizeLimit: 1Mi
+        name: steering
   updateStrategy:
     rollingUpdate:
       maxUnavailable: 1

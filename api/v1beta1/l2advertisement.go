@@ -101,7 +101,7 @@ type L2AdvertisementSpec struct {
 
 	// returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
 	// router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-	// purpose. Without the steering container of the speakers, all answers are routed.
+	// purpose. Unless the return path of the speakers is turned on, all answers are routed.
 	//
 	// +kubebuilder:default=Symmetric
 	// +optional

@@ -36,8 +36,8 @@ bgp:
   passive: false
 
 steering:
-  # Distribute the connections to addresses to all nodes, where advertisements have `distribution: AllNodes`, and keep connections when addresses move. This adds a container with the capability NET_ADMIN to the speakers.
-  enabled: false
+  # Keep connections when addresses move, with a container that has the capability NET_ADMIN. `auto`: unless `observe` is set. `false`: no such container, unless `returnPath.enabled` needs it. `true` also turns on the return path.
+  enabled: auto
   # Port of the container's liveness probe, on the loopback interface of the nodes.
   healthPort: 7482
   # Resource requests and limits of the container.
@@ -46,7 +46,7 @@ steering:
     limits: {memory: 256Mi}
 
 returnPath:
-  # On nodes with several networks, send answers back by the interface and the router by which the requests came. `steering.enabled` includes this. On its own, it adds the same container, with the resources of `steering`.
+  # On nodes with several networks, send answers back by the interface and the router by which the requests came. With `steering.enabled: false`, the steering container does only this.
   enabled: false
 
 crds:

@@ -11,6 +11,8 @@ resources:
 - ../rbac
 - ../controller
 - ../speaker
+components:
+- ../without-steering/component
 patches:
 - target: {kind: Deployment, name: herald-controller}
   patch: |

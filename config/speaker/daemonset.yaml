@@ -33,6 +33,8 @@ spec:
           valueFrom: {fieldRef: {apiVersion: v1, fieldPath: spec.nodeName}}
         - name: HERALD_METRICS_BIND
           value: ":7481"
+        - name: HERALD_STEERING_SOCKET
+          value: /run/herald/steering.sock
         ports:
         - {name: metrics, containerPort: 7481}
         - {name: gossip-tcp, containerPort: 7947, protocol: TCP}
@@ -46,3 +48,32 @@ spec:
         resources: # no CPU limit: a throttled speaker appears dead to others; see docs/bgp.md for memory
           requests: {cpu: 50m, memory: 64Mi}
           limits: {memory: 512Mi}
+        volumeMounts:
+        - {name: steering, mountPath: /run/herald}
+      - name: steering
+        image: localhost/herald-speaker:dev
+        imagePullPolicy: IfNotPresent
+        args: [steer]
+        env:
+        - {name: HERALD_HEALTH_BIND, value: "127.0.0.1:7482"}
+        - {name: HERALD_RETURN_PATH, value: "false"}
+        # A container that hangs is restarted within 20 s, before its addresses move.
+        livenessProbe:
+          httpGet: {host: 127.0.0.1, port: 7482, path: /healthz}
+          periodSeconds: 5
+          timeoutSeconds: 3
+          terminationGracePeriodSeconds: 1
+        volumeMounts:
+        - {name: steering, mountPath: /run/herald}
+        # In place of the pod's token for the API server, which this container does not need.
+        - {name: steering, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, subPath: no-token, readOnly: true}
+        securityContext:
+          runAsGroup: 0 # reads which tables iptables-legacy has
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL], add: [NET_ADMIN]}
+        resources:
+          requests: {cpu: 10m, memory: 32Mi}
+          limits: {memory: 256Mi}
+      volumes:
+      - {name: steering, emptyDir: {medium: Memory, sizeLimit: 1Mi}}

@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -64,21 +63,19 @@ spec: {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512, connectTime: 2s}
 
 func TestServicesOfTypeLoadBalancer(t *testing.T) {
 	names := listSpecs(t)
+	if err := install.Herald(t.Context(), cluster, suite.Kube, suite.Root); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		distribution v1beta1.Distribution
-		manifest     string
 		hashPolicy   int // of the router
 	}{
 		// sessionAffinity requires that all packets of a client reach the same node, because each node knows only its own clients.
-		{v1beta1.DistributionEntryNode, "herald.yaml", hashAddresses},
-		{v1beta1.DistributionAllNodes, "herald-steering.yaml", hashPorts}, // here, steering ensures this
+		{v1beta1.DistributionEntryNode, hashAddresses},
+		{v1beta1.DistributionAllNodes, hashPorts}, // here, steering ensures this
 	} {
 		t.Run(string(c.distribution), func(t *testing.T) {
-			manifest, err := os.ReadFile(filepath.Join(suite.Root, "manifests", c.manifest))
-			if err == nil {
-				err = install.Manifest(t.Context(), cluster, suite.Kube, manifest)
-			}
-			if err := errors.Join(err, setHashPolicy(t.Context(), c.hashPolicy)); err != nil {
+			if err := setHashPolicy(t.Context(), c.hashPolicy); err != nil {
 				t.Fatal(err)
 			}
 			for _, protocol := range []string{"ARP", "BGP"} {

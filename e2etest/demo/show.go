@@ -37,7 +37,7 @@ type show struct {
 
 // install installs Herald, a pool and the example's pods.
 func (s *show) install(ctx context.Context) error {
-	title("Install Herald from manifests/herald-steering.yaml, and create a pool")
+	title("Install Herald from manifests/herald.yaml, and create a pool")
 	cfg, err := s.lab.RESTConfig()
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (s *show) install(ctx context.Context) error {
 		return err
 	}
 	start := time.Now()
-	manifest, err := os.ReadFile(filepath.Join(s.root, "manifests", "herald-steering.yaml"))
+	manifest, err := os.ReadFile(filepath.Join(s.root, "manifests", "herald.yaml"))
 	if err != nil {
 		return err
 	}

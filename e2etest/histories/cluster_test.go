@@ -142,9 +142,9 @@ func (c *cluster) nodeWith(a netip.Addr) string {
 
 // install applies one of the manifests. If Herald is installed already, its speakers are replaced one by one.
 func (c *cluster) install(container bool) {
-	name := "herald.yaml"
+	name := "herald-without-steering.yaml"
 	if container {
-		name = "herald-steering.yaml"
+		name = *manifestName
 	}
 	manifest, err := os.ReadFile(filepath.Join(c.root, "manifests", name))
 	c.check(err)

@@ -19,16 +19,7 @@ type knownFault struct {
 
 // knownFaults is the table of expected failures. When you have fixed a fault, its seed fails until you delete its row. A violation
 // counts for the first row that explains it.
-var knownFaults = []knownFault{
-	{"O", "a node that serves again after a fault has old entries, and the kernel takes a new connection from the same port for one", 0,
-		func(v violation, step plan.Step, _ plan.Cluster) bool {
-			return v.reusedPort && v.service.AllNodes && step.Ends && !step.Planned() && v.is(hangs, reset)
-		}},
-	{"M", "while a partition heals, connections of nodes that were never cut off break", 0,
-		func(v violation, step plan.Step, _ plan.Cluster) bool {
-			return step.Ends && step.Disconnects() && v.service.AllNodes && v.is(hangs, reset)
-		}},
-}
+var knownFaults []knownFault
 
 // seedsOfKnownFaults returns the seeds of the table, each once.
 func seedsOfKnownFaults() (seeds []uint64) {

@@ -36,14 +36,10 @@ func TestTheChartIsUpgradedWithTheValuesOfEarlierBuilds(t *testing.T) {
 	packed := pack(t, root)
 	for _, commit := range parts.EarlierBuilds {
 		t.Run(commit[:7], func(t *testing.T) {
-			build(t, commit)
-			checkout := t.TempDir()
-			if err := parts.CheckOut(t.Context(), root, commit, checkout); err != nil {
-				t.Fatal(err)
-			}
+			earlier := packEarlier(t, commit)
 			helm := releases(t)
 			s := begin(t)
-			helm(s, "install", "herald", pack(t, checkout), "--create-namespace", "--set", "log.format=json,image.tag="+parts.ImageTag)
+			helm(s, "install", "herald", earlier, "--create-namespace", "--set", "log.format=json,image.tag="+parts.ImageTag)
 			s.firstService()
 			key, addrs := gossipKey(t), s.addresses("web")
 			for _, step := range []struct {
@@ -75,6 +71,17 @@ func (s *transcript) still(key string, addrs []netip.Addr) {
 	for _, a := range addrs {
 		s.answers(a)
 	}
+}
+
+// packEarlier packs the chart of an earlier build, whose images are on the nodes from then on.
+func packEarlier(t *testing.T, commit string) string {
+	t.Helper()
+	build(t, commit)
+	checkout := t.TempDir()
+	if err := parts.CheckOut(t.Context(), root, commit, checkout); err != nil {
+		t.Fatal(err)
+	}
+	return pack(t, checkout)
 }
 
 // pack packs the chart of a checkout.

@@ -139,7 +139,7 @@ func TestSteeringLeavesNothingOnNodes(t *testing.T) {
 	r, s := newReader(t), begin(t)
 	install := func() {
 		t.Helper()
-		s.kubectl("apply", "--server-side", "-f", steeringManifest())
+		s.kubectl("apply", "--server-side", "-f", defaultManifest())
 		s.configure()
 		service := filepath.Join(t.TempDir(), "web.yaml")
 		web := app.Service{Name: "web", Selects: "testapp", Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": "lan"}}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
@@ -17,21 +18,18 @@ import (
 	"heraldlb.io/herald/e2etest/probe"
 )
 
-// With the steering container and no settings, connections survive all that an administrator plans. This includes those that were opened before an
-// upgrade added the steering container.
+// With the default installation, connections survive all that an administrator plans.
 func TestNothingPlannedBreaksAConnection(t *testing.T) {
-	if options.Network == lab.Cilium {
-		t.Skip("needs kube-proxy, which Cilium replaces on this cluster")
-	}
+	needsKubeProxy(t)
 	t.Run("on a new cluster", func(t *testing.T) {
 		s := begin(t)
-		s.planChanges(s.holdWith(steeringManifest(), "dev"))
+		s.planChanges(s.holdWith(defaultManifest(), "dev"))
 	})
 	t.Run("after an upgrade", func(t *testing.T) {
 		earlier := build(t, parts.EarlierBuilds[len(parts.EarlierBuilds)-1])
 		s := begin(t)
 		c := s.holdWith(earlier.Manifest, parts.ImageTag)
-		s.kubectl("apply", "--server-side", "-f", steeringManifest())
+		s.kubectl("apply", "--server-side", "-f", defaultManifest())
 		s.settled("dev")
 		s.survived("the upgrade", c)
 		s.planChanges(c)
@@ -50,13 +48,49 @@ func TestNothingPlannedBreaksAConnection(t *testing.T) {
 	})
 }
 
+// The upgrade adds the steering container under connections that were opened without it. Each node owns the addresses of one
+// Service, so an owner is replaced first, one second and one last.
+func TestUpgradeThatAddsTheContainerBreaksNoConnection(t *testing.T) {
+	needsKubeProxy(t)
+	commit := parts.EarlierBuilds[len(parts.EarlierBuilds)-1]
+	for _, distribution := range []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes} {
+		across := func(s *transcript, upgrade func()) {
+			held := s.holdOnEachNode(distribution)
+			upgrade()
+			s.settled("dev")
+			s.waitUntilSteering()
+			for where, c := range held {
+				s.survived("the upgrade, "+where, c)
+			}
+		}
+		t.Run(string(distribution)+" by manifest", func(t *testing.T) {
+			s := begin(t)
+			s.install(build(t, commit).Manifest)
+			across(s, func() { s.kubectl("apply", "--server-side", "-f", defaultManifest()) })
+		})
+		t.Run(string(distribution)+" by chart", func(t *testing.T) {
+			earlier := packEarlier(t, commit)
+			helm, s := releases(t), begin(t)
+			helm(s, "install", "herald", earlier, "--create-namespace", "--set", "image.tag="+parts.ImageTag)
+			across(s, func() { helm(s, "upgrade", "herald", pack(t, root), "--set", "image.tag=dev") })
+		})
+	}
+}
+
+func needsKubeProxy(t *testing.T) {
+	t.Helper()
+	if options.Network == lab.Cilium {
+		t.Skip("needs kube-proxy, which Cilium replaces on this cluster")
+	}
+}
+
 // Where Cilium replaces kube-proxy, the steering container rests.
 func TestSteeringRestsWithoutKubeProxy(t *testing.T) {
 	if options.Network != lab.Cilium {
 		t.Skip("needs -network cilium")
 	}
 	s := begin(t)
-	s.survived("the installation", s.holdWith(steeringManifest(), "dev"))
+	s.survived("the installation", s.holdWith(defaultManifest(), "dev"))
 	s.heraldctl("status") // both fail while something needs attention
 	s.heraldctl("doctor")
 	if tables, err := heraldTables(t.Context()); err != nil || tables != "" {
@@ -68,11 +102,9 @@ func TestSteeringRestsWithoutKubeProxy(t *testing.T) {
 
 // The kubelet restarts the container before its rules expire, and before addresses move.
 func TestSteeringContainerThatHangsIsRestarted(t *testing.T) {
-	if options.Network == lab.Cilium {
-		t.Skip("needs kube-proxy, which Cilium replaces on this cluster")
-	}
+	needsKubeProxy(t)
 	s := begin(t)
-	clients := s.holdWith(steeringManifest(), "dev")
+	clients := s.holdWith(defaultManifest(), "dev")
 	if err := cluster.Freeze(t.Context(), "n1/steering"); err != nil {
 		t.Fatal(err)
 	}
@@ -98,34 +130,70 @@ type clients struct {
 	held []*probe.Holder
 }
 
-// holdWith installs a manifest with the images of a tag until the end of the test, and opens 100 connections to each of four addresses.
-func (s *transcript) holdWith(manifest, tag string) (c clients) {
+// install applies a manifest until the end of the test.
+func (s *transcript) install(manifest string) {
 	s.t.Helper()
 	without(s.t)
 	s.t.Cleanup(func() {
-		begin(s.t).kubectl("delete", "--ignore-not-found", "-f", steeringManifest())
+		begin(s.t).kubectl("delete", "--ignore-not-found", "-f", defaultManifest())
 		without(s.t)
 	})
 	s.kubectl("apply", "--server-side", "-f", manifest)
+}
+
+// holdWith installs a manifest with the images of a tag, and opens 100 connections to each of four addresses.
+func (s *transcript) holdWith(manifest, tag string) (c clients) {
+	s.t.Helper()
+	s.install(manifest)
 	s.configure()
-	c.lan = s.serve("lan")
-	routed := s.serve("routed")
+	c.lan = s.serve("lan", "lan")
+	routed := s.serve("routed", "routed")
 	s.settled(tag)
-	for host, addrs := range map[string][]netip.Addr{lab.Client: c.lan, lab.Remote: routed} {
-		for _, a := range addrs {
-			if host == lab.Remote && a.Is4() {
-				s.routed(a)
-			}
-			var h *probe.Holder
-			s.wait(func(context.Context) (err error) { // a node may know of the address later than others
-				h, err = probe.Hold(s.t.Context(), probe.HoldConfig{Dial: cluster.Dialer(host), Address: netip.AddrPortFrom(a, app.EchoPort).String(), Count: 100, Echo: 200 * time.Millisecond})
-				return err
-			})
-			s.t.Cleanup(func() { h.Stop() })
-			c.held = append(c.held, h)
-		}
-	}
+	s.routed(routed[0])
+	const count, echo = 100, 200 * time.Millisecond
+	c.held = slices.Concat(s.connect(lab.Client, c.lan, count, echo), s.connect(lab.Remote, routed, count, echo))
 	return c
+}
+
+// holdOnEachNode opens 400 connections to a Service of each node, and to one that all announce by BGP. An earlier build runs.
+func (s *transcript) holdOnEachNode(distribution v1beta1.Distribution) map[string]clients {
+	s.t.Helper()
+	s.configure()
+	patch := fmt.Sprintf(`{"spec": {"distribution": %q}}`, distribution)
+	s.kubectl("patch", "l2advertisement/lan", "bgpadvertisement/routed", "--type", "merge", "--patch", patch)
+	routed := s.serve("routed", "routed")
+	s.settled(parts.ImageTag)
+	s.routed(routed[0])
+	const count, echo = 200, 500 * time.Millisecond
+	all := map[string]clients{"with BGP": {held: s.connect(lab.Remote, routed, count, echo)}}
+	for _, n := range cluster.Nodes() {
+		addrs := s.serve("on-"+n, "lan")
+		s.heraldctl("move", addrs[0].String(), addrs[1].String(), "--to", n)
+		all["with the owner "+n] = clients{held: s.connect(lab.Client, addrs, count, echo)}
+	}
+	return all
+}
+
+// connect opens connections from a host to each address, until the end of the test.
+func (s *transcript) connect(host string, addrs []netip.Addr, count int, echo time.Duration) (held []*probe.Holder) {
+	s.t.Helper()
+	for _, a := range addrs {
+		cfg := probe.HoldConfig{Dial: cluster.Dialer(host), Address: netip.AddrPortFrom(a, app.EchoPort).String(), Count: count, Echo: echo}
+		var h *probe.Holder
+		s.wait(func(context.Context) (err error) { // a node may know of the address later than others
+			h, err = probe.Hold(s.t.Context(), cfg)
+			return err
+		})
+		s.t.Cleanup(func() { h.Stop() })
+		held = append(held, h)
+	}
+	return held
+}
+
+// waitUntilSteering waits until each node steers.
+func (s *transcript) waitUntilSteering() {
+	s.t.Helper()
+	s.kubectl("wait", "speakers", "--all", "--for", "jsonpath={.status.features.steering.state}="+string(v1beta1.FeatureActive))
 }
 
 // planChanges moves the addresses to each node, drains each node, and restarts all of Herald.

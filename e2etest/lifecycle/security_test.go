@@ -45,7 +45,7 @@ func TestPodSecurityAllowsAllButTheSpeakersNetwork(t *testing.T) {
 	if want := []string{
 		"host namespaces (hostNetwork=true",
 		`hostPort (container "speaker" uses hostPorts 7481, 7947`,
-		`non-default capabilities (container "speaker" must not include "NET_RAW" in securityContext.capabilities.add`,
+		`non-default capabilities (containers "speaker", "steering" must not include "NET_ADMIN", "NET_RAW" in securityContext.capabilities.add`,
 	}; !slices.Equal(reasons, want) {
 		t.Errorf("the speaker is refused at level baseline for\n%s\nwant\n%s", strings.Join(reasons, "\n"), strings.Join(want, "\n"))
 	}

@@ -60,15 +60,10 @@ func TestUpgradeAndDowngradeAreNotNoticed(t *testing.T) {
 func notNoticed(t *testing.T, commit string) {
 	earlier := build(t, commit)
 	manifest := defaultManifest()
-	without(t)
-	t.Cleanup(func() {
-		begin(t).kubectl("delete", "--ignore-not-found", "-f", manifest)
-		without(t)
-	})
 	s := begin(t)
-	s.kubectl("apply", "--server-side", "-f", earlier.Manifest)
+	s.install(earlier.Manifest)
 	s.configure()
-	lan, routed := s.serve("lan"), s.serve("routed")
+	lan, routed := s.serve("lan", "lan"), s.serve("routed", "routed")
 	s.settled(parts.ImageTag)
 	s.give("n1", lan)
 
@@ -146,17 +141,17 @@ func (s *transcript) give(node string, addrs []netip.Addr) {
 	s.ringed() // the router has all of them again
 }
 
-// serve makes a Service with addresses of the pool of its name, and deletes it when the outermost test is over.
-func (s *transcript) serve(pool string) []netip.Addr {
+// serve makes a Service with addresses of a pool, and deletes it when the outermost test is over.
+func (s *transcript) serve(name, pool string) []netip.Addr {
 	s.t.Helper()
-	path := filepath.Join(s.t.TempDir(), pool+".yaml")
-	svc := app.Service{Name: pool, Selects: "testapp", Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": pool}}
+	path := filepath.Join(s.t.TempDir(), name+".yaml")
+	svc := app.Service{Name: name, Selects: "testapp", Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": pool}}
 	if err := os.WriteFile(path, svc.Manifest(), 0o644); err != nil {
 		s.t.Fatal(err)
 	}
-	s.t.Cleanup(func() { begin(s.t).kubectl("delete", "--ignore-not-found", "service", pool) })
+	s.t.Cleanup(func() { begin(s.t).kubectl("delete", "--ignore-not-found", "service", name) })
 	s.kubectl("apply", "-f", path)
-	return s.addresses(pool)
+	return s.addresses(name)
 }
 
 // settled waits until the images of a tag run everywhere, the speakers see each other, and the router has all of them as next hops.

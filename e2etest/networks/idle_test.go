@@ -45,7 +45,15 @@ func TestWhatIdleProgramsUse(t *testing.T) {
 	maps.Copy(all, idleControlPlane(t))
 	all["keepalived"] = idleKeepalived(t)
 	all["MetalLB's speaker"] = idleMetalLB(t)
-	all.log(t)
+	used := all.log(t)
+
+	const mostCPU, mostMemory = 2, 1.2 // times that of MetalLB's speaker
+	speaker, steering, peer := used["speaker"], used["steering"], used["MetalLB's speaker"]
+	cpu, memory := (speaker.cpu+steering.cpu)/peer.cpu, (speaker.own+steering.own)/peer.own
+	t.Logf("both containers use %.2f times the CPU of MetalLB's speaker, and %.2f times its own memory", cpu, memory)
+	if cpu > mostCPU || memory > mostMemory {
+		t.Errorf("want at most %v and %v times", mostCPU, mostMemory)
+	}
 }
 
 // Larger clusters have the failure detection that two cores can run for all speakers at once.

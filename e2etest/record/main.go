@@ -69,13 +69,9 @@ func run(ctx context.Context, name, out string) (err error) {
 	return os.WriteFile(filepath.Join(root, out), r.yaml(), 0o644)
 }
 
-// prepare installs Herald with steering and metrics per Service, its configuration, and the test application.
+// prepare installs Herald with metrics per Service, its configuration, and the test application.
 func prepare(ctx context.Context, l *lab.Lab, kube kubernetes.Interface, root string) error {
-	manifest, err := os.ReadFile(filepath.Join(root, "manifests", "herald-steering.yaml"))
-	if err != nil {
-		return err
-	}
-	if err := install.Manifest(ctx, l, kube, manifest); err != nil {
+	if err := install.Herald(ctx, l, kube, root); err != nil {
 		return err
 	}
 	if _, err := l.Kubectl(ctx, "set", "env", "-n", install.Namespace, "deployment/"+install.Controller, "daemonset/"+install.Speaker,

@@ -115,7 +115,7 @@ const readSteeringLog = "look at the log of the container steering in the speake
 // containerReasons are why a feature of the steering container does not work.
 var containerReasons = []reason{
 	{v1beta1.ReasonNoContainer, "the speaker's pod has no steering container",
-		"install Herald with the steering container (chart value steering.enabled)"},
+		"install Herald with the steering container, as it is by default (chart value steering.enabled)"},
 	{v1beta1.ReasonDisabled, "the container runs with --steer-connections=false",
 		"remove --steer-connections=false (chart value steering.enabled), or use distribution EntryNode"},
 	{v1beta1.ReasonContainerNotAnswering, "the container hangs or is gone",

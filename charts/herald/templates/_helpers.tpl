@@ -19,6 +19,13 @@ their defaults. An earlier value that is absent was deleted by the user, and sta
 {{- end }}
 {{- end }}
 
+{{/* What the steering container does, as JSON, for the values. The speakers' pods have it if one of the two is true. */}}
+{{- define "herald.steering" -}}
+{{- $requested := eq (toString .steering.enabled) "true" }}
+{{- $byDefault := and (eq (toString .steering.enabled) "auto") (not .observe) }}
+{{- toJson (dict "steers" (or $requested $byDefault) "returns" (or $requested .returnPath.enabled)) }}
+{{- end }}
+
 {{/* The image of a program: (dict "root" $ "program" "speaker"). */}}
 {{- define "herald.image" -}}
 {{- $values := .root.Values }}
@@ -40,7 +47,8 @@ chart says.
 {{- $_ := set $env "HERALD_METRICS_BIND" ":7481" }}
 {{- $_ := set $env "HERALD_NODE_NAME" (dict "valueFrom" (dict "fieldRef" (dict "apiVersion" "v1" "fieldPath" "spec.nodeName"))) }}
 {{- if ne $values.failureDetection "fast" }}{{ $_ := set $env "HERALD_FAILURE_DETECTION" $values.failureDetection }}{{ end }}
-{{- if or $values.steering.enabled $values.returnPath.enabled }}{{ $_ := set $env "HERALD_STEERING_SOCKET" "/run/herald/steering.sock" }}{{ end }}
+{{- $container := include "herald.steering" $values | fromJson }}
+{{- if or $container.steers $container.returns }}{{ $_ := set $env "HERALD_STEERING_SOCKET" "/run/herald/steering.sock" }}{{ end }}
 {{- if not $values.bgp.enabled }}{{ $_ := set $env "HERALD_BGP" "false" }}{{ end }}
 {{- end }}
 {{- if ne $values.configSource "crd" }}{{ $_ := set $env "HERALD_CONFIG_SOURCE" $values.configSource }}{{ end }}

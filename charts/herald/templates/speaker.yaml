@@ -1,6 +1,7 @@
 {{- include "herald.addedValues" . }}
 {{- $program := dict "root" $ "program" "speaker" }}
-{{- $kernel := or .Values.steering.enabled .Values.returnPath.enabled }}
+{{- $container := include "herald.steering" .Values | fromJson }}
+{{- $kernel := or $container.steers $container.returns }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -72,8 +73,12 @@ spec:
       - name: steering
         image: {{ include "herald.image" $program }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}
-        args: [steer{{ if not .Values.steering.enabled }}, --steer-connections=false{{ end }}]
-        env: [{name: HERALD_HEALTH_BIND, value: "127.0.0.1:{{ .Values.steering.healthPort }}"}]
+        args: [steer{{ if not $container.steers }}, --steer-connections=false{{ end }}]
+        env:
+        - {name: HERALD_HEALTH_BIND, value: "127.0.0.1:{{ .Values.steering.healthPort }}"}
+        {{- if not $container.returns }}
+        - {name: HERALD_RETURN_PATH, value: "false"}
+        {{- end }}
         # A container that hangs is restarted within 20 s, before its addresses move.
         livenessProbe:
           httpGet: {host: 127.0.0.1, port: {{ .Values.steering.healthPort }}, path: /healthz}

@@ -33,7 +33,7 @@ var kubeVIP = Product{
 		{from: "kube-vip.io/ignore", level: NoEqual, note: "a Service that Herald is to leave alone has another spec.loadBalancerClass"},
 		{from: "kube-vip.io/loadbalancerHostname", level: NoEqual, note: "Herald does not support DHCP: give the Service an address of a pool"},
 		{from: "kube-vip.io/requestedIP", level: NoEqual, note: "Herald does not support DHCP: give the Service an address of a pool"},
-		{from: "kube-vip.io/egress", level: Check, note: "supported as it is, if Herald is installed with the steering container. UDP servers call from the port of their Service if it has one pod"},
+		{from: "kube-vip.io/egress", level: Check, note: "supported as it is, where the steering container works. UDP servers call from the port of their Service if it has one pod"},
 		{from: "kube-vip.io/egress-ipv6", level: NotNeeded, note: "pods use the Service's addresses of both families"},
 		{from: "kube-vip.io/egress-internal", level: NotNeeded, note: "Herald always uses nftables"},
 		{from: "kube-vip.io/forwardUPNP", level: NoEqual, note: "forward the port on the router"},

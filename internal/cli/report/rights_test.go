@@ -11,7 +11,7 @@ import (
 )
 
 func TestRequiredRightsMatchTheManifests(t *testing.T) {
-	for _, name := range []string{"herald", "herald-layer2", "herald-observe", "herald-secure", "herald-steering"} {
+	for _, name := range []string{"herald", "herald-layer2", "herald-observe", "herald-secure", "herald-steering", "herald-without-steering"} {
 		t.Run(name, func(t *testing.T) {
 			text, err := os.ReadFile("../../../manifests/" + name + ".yaml")
 			if err != nil {
