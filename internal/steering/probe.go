@@ -39,11 +39,18 @@ func (t Table) ProbeAddresses() []netip.Addr {
 
 // Withhold returns the Table of a node that serves what reaches it. Only probes are passed to other nodes.
 func (t Table) Withhold() Table {
+	t = t.Undistributed()
+	t.Searches, t.Withheld = nil, true
+	return t
+}
+
+// Undistributed returns the Table of a node that serves the new connections that reach it.
+func (t Table) Undistributed() Table {
 	addresses := make(map[netip.Addr]string, len(t.Addresses))
 	for addr := range t.Addresses {
 		addresses[addr] = EntryNode
 	}
-	t.Addresses, t.Sets, t.Searches, t.Withheld = addresses, nil, nil, true
+	t.Addresses, t.Sets = addresses, nil
 	return t
 }
 

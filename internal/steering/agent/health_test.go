@@ -193,6 +193,25 @@ func TestRestartedContainerGoesOnSteering(t *testing.T) {
 	}
 }
 
+// The other nodes would not ask it for the connections that it has from before, and would reset them.
+func TestNewContainerDistributesOnlyWhenOthersKnowOfIt(t *testing.T) {
+	for _, inherits := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p, table := newPod(t, &kernel{inherits: inherits}), tableWith("n2")
+			table.Sets = map[string]steering.Set{"both": {Nodes: []steering.Node{{Name: "n1"}, {Name: "n2"}}}}
+			p.Steer(table)
+			p.after(becomingKnown - time.Millisecond)
+			if got, _ := p.kernel.last(); got.Withheld || len(got.Sets) > 0 != inherits {
+				t.Errorf("an earlier container steered: %t, and at first the kernel has %+v", inherits, got)
+			}
+			p.after(2 * time.Millisecond)
+			if got, _ := p.kernel.last(); len(got.Sets) == 0 {
+				t.Errorf("an earlier container steered: %t, and later the kernel has %+v", inherits, got)
+			}
+		})
+	}
+}
+
 func TestContainerThatCannotWriteRulesLogsOnceAndEndsAtOnce(t *testing.T) {
 	t.Chdir(t.TempDir()) // the path of the temporary directory may be too long for a socket
 	k, lines := &kernel{fails: errors.New("no nf_tables")}, make(chan struct{}, 100)

@@ -15,13 +15,20 @@ import (
 // probe sends a round of probes when the rules are renewed or the neighbors change, and more while the verdict is open. A round
 // takes a second if a neighbor has died, when changes must not wait.
 func (s *server) probe(ctx context.Context) {
-	var again <-chan time.Time
+	var again, known <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.unprobed:
 		case <-again:
+		case <-known:
+			s.mu.Lock()
+			if len(s.table.Sets) > 0 {
+				_ = s.applyTable() // after an error, the next request applies it again
+			}
+			s.mu.Unlock()
+			continue
 		}
 		again = nil
 		s.mu.Lock()
@@ -36,6 +43,9 @@ func (s *server) probe(ctx context.Context) {
 			s.conclude(outcome)
 		} else if err != nil && !s.judge.Works && !s.judge.Fault.Exists() { // otherwise, a firewall's reload has removed the tables
 			s.conclude(steering.Outcome{Fault: faultOf(err)})
+		}
+		if wait := time.Until(s.knownFrom); wait > 0 {
+			known = time.After(wait)
 		}
 		if s.judge.Undecided() {
 			again = time.After(retryInterval)
@@ -61,12 +71,17 @@ func (s *server) conclude(o steering.Outcome) {
 		level.Info(s.logger).Log("msg", "steering works now")
 	}
 	if s.judge.Works != before.Works {
+		s.knownFrom = time.Now().Add(becomingKnown)
 		_ = s.applyTable() // after an error, the next request applies it again
 	}
 	for news := range s.speakers {
 		idle.Notify(news)
 	}
 }
+
+// becomingKnown is how long other nodes may need to learn that this one has begun to steer. Until then, they may not ask it for
+// its own connections, so it distributes no packets to them.
+const becomingKnown = 2 * steering.Settling
 
 // optionPause is the time between two attempts on a kernel that lacks an option. Each one makes the node run modprobe.
 const optionPause = time.Minute
@@ -79,6 +94,8 @@ func (s *server) applyTable() error {
 	table := s.table
 	if !s.judge.Works {
 		table = table.Withhold()
+	} else if time.Now().Before(s.knownFrom) {
+		table = table.Undistributed()
 	}
 	err := s.kernel.Apply(table)
 	if faultOf(err).Reason == v1beta1.ReasonKernelOptionMissing {
