@@ -46,6 +46,7 @@ func TestPodSecurityAllowsAllButTheSpeakersNetwork(t *testing.T) {
 		"host namespaces (hostNetwork=true",
 		`hostPort (container "speaker" uses hostPorts 7481, 7947`,
 		`non-default capabilities (containers "speaker", "steering" must not include "NET_ADMIN", "NET_RAW" in securityContext.capabilities.add`,
+		`probe or lifecycle host (container "steering" uses probe or lifecycle host "127.0.0.1"`,
 	}; !slices.Equal(reasons, want) {
 		t.Errorf("the speaker is refused at level baseline for\n%s\nwant\n%s", strings.Join(reasons, "\n"), strings.Join(want, "\n"))
 	}
