@@ -48,7 +48,7 @@ func (p *player) compareReports(ctx context.Context, state plan.State) error {
 	}
 	for _, s := range p.services {
 		claims := []claim{claimOfStatus(status, s)}
-		if state.Controls() {
+		if state.Controls(p.Cluster) {
 			svc, err := p.kube.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, s.Name, metav1.GetOptions{})
 			if err != nil {
 				return err

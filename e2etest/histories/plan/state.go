@@ -78,16 +78,22 @@ func (s State) Serves() bool {
 // Reports reports whether heraldctl can know what clients see. That takes a speaker that runs. One side of a split
 // cannot reach the API server.
 func (s State) Reports(c Cluster) bool {
-	return s.runs(Speaker, c.Nodes) && !s.Frozen(APIServer) && !s.Has(Split)
+	return s.running(Speaker, c.Nodes) > 0 && !s.Frozen(APIServer) && !s.Has(Split)
 }
 
-// Controls reports whether a controller runs, which writes the conditions of Services.
-func (s State) Controls() bool { return s.runs(Controller, controllerNodes) }
+// Controls reports whether the conditions of Services follow the cluster. That takes a controller, and two speakers as witnesses
+// against the last reports of those that hang.
+func (s State) Controls(c Cluster) bool {
+	return s.running(Controller, controllerNodes) > 0 && s.running(Speaker, c.Nodes) > 1
+}
 
-// runs reports whether a process runs on one of some nodes, and is connected.
-func (s State) runs(p Process, nodes []string) bool {
-	return slices.ContainsFunc(nodes, func(node string) bool {
+// running returns on how many of some nodes a process runs and is connected.
+func (s State) running(p Process, nodes []string) (n int) {
+	for _, node := range nodes {
 		frozen := slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Process == p && f.on(node) })
-		return !frozen && !s.disconnected(node)
-	})
+		if !frozen && !s.disconnected(node) {
+			n++
+		}
+	}
+	return n
 }
