@@ -33,6 +33,7 @@ type kernel struct {
 	ended    bool // all connections
 	inherits bool
 	outcome  steering.Outcome // of each round of probes
+	slowness time.Duration    // of Apply
 	reading  chan struct{}    // PortUse receives twice, when it begins and when it ends; nil if it does not wait
 }
 
@@ -43,6 +44,7 @@ func (k *kernel) Flushed() bool {
 }
 
 func (k *kernel) Apply(t steering.Table) error {
+	time.Sleep(k.slowness)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.applied = append(k.applied, t)

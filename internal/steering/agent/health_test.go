@@ -212,6 +212,26 @@ func TestNewContainerDistributesOnlyWhenOthersKnowOfIt(t *testing.T) {
 	}
 }
 
+// The other nodes learn of it only when the rules are written.
+func TestSlowContainerDistributesWhenOthersKnowOfIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := &kernel{slowness: becomingKnown + time.Second}
+		s := newServer(k, log.NewNopLogger())
+		s.table = tableWith("n2")
+		s.table.Sets = map[string]steering.Set{"both": {Nodes: []steering.Node{{Name: "n1"}, {Name: "n2"}}}}
+		go s.probe(t.Context())
+		s.unprobed <- struct{}{}
+		time.Sleep(2*k.slowness + becomingKnown - time.Millisecond)
+		if got, n := k.last(); n != 1 || got.Withheld || len(got.Sets) > 0 {
+			t.Errorf("at first, the kernel has got %d Tables, the last being %+v", n, got)
+		}
+		time.Sleep(2 * time.Millisecond)
+		if got, _ := k.last(); len(got.Sets) == 0 {
+			t.Errorf("later, the kernel has %+v", got)
+		}
+	})
+}
+
 func TestContainerThatCannotWriteRulesLogsOnceAndEndsAtOnce(t *testing.T) {
 	t.Chdir(t.TempDir()) // the path of the temporary directory may be too long for a socket
 	k, lines := &kernel{fails: errors.New("no nf_tables")}, make(chan struct{}, 100)

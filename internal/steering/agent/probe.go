@@ -24,6 +24,7 @@ func (s *server) probe(ctx context.Context) {
 		case <-again:
 		case <-known:
 			s.mu.Lock()
+			s.unknown = false
 			if len(s.table.Sets) > 0 {
 				_ = s.applyTable() // after an error, the next request applies it again
 			}
@@ -39,13 +40,14 @@ func (s *server) probe(ctx context.Context) {
 		}
 		outcome, err := s.kernel.Probe(table)
 		s.mu.Lock()
+		worked := s.judge.Works
 		if err == nil && probedAlike(table, s.table) {
 			s.conclude(outcome)
 		} else if err != nil && !s.judge.Works && !s.judge.Fault.Exists() { // otherwise, a firewall's reload has removed the tables
 			s.conclude(steering.Outcome{Fault: faultOf(err)})
 		}
-		if wait := time.Until(s.knownFrom); wait > 0 {
-			known = time.After(wait)
+		if s.judge.Works != worked {
+			known = time.After(becomingKnown)
 		}
 		if s.judge.Undecided() {
 			again = time.After(retryInterval)
@@ -71,7 +73,7 @@ func (s *server) conclude(o steering.Outcome) {
 		level.Info(s.logger).Log("msg", "steering works now")
 	}
 	if s.judge.Works != before.Works {
-		s.knownFrom = time.Now().Add(becomingKnown)
+		s.unknown = true
 		_ = s.applyTable() // after an error, the next request applies it again
 	}
 	for news := range s.speakers {
@@ -94,7 +96,7 @@ func (s *server) applyTable() error {
 	table := s.table
 	if !s.judge.Works {
 		table = table.Withhold()
-	} else if time.Now().Before(s.knownFrom) {
+	} else if s.unknown {
 		table = table.Undistributed()
 	}
 	err := s.kernel.Apply(table)

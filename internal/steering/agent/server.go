@@ -94,7 +94,7 @@ type server struct {
 	lacks       error // says which option the kernel lacks; it is not asked again before lacksUntil
 	lacksUntil  time.Time
 	judge       steering.Judge
-	knownFrom   time.Time              // when other nodes know of the last change of judge.Works
+	unknown     bool                   // other nodes may not know of the last change of judge.Works yet
 	speakers    map[chan struct{}]bool // each receives a value when the verdict has changed
 	last        bool                   // no other server follows this one, as the last request said
 
