@@ -42,7 +42,7 @@ func (p *player) judgeConnections(step plan.Step) {
 	for c, got := range outcomes {
 		_, isServed := served[c.Service] // otherwise its connections suffer from what is reported already
 		if got < step.Least(c.Connection) && isServed || got == plan.Corrupted {
-			v := violation{symptom: symptomOf[got], service: c.Service, reusedPort: c.Use == plan.ReusedPort}
+			v := violation{symptom: symptomOf[got], service: c.Service}
 			worse[v] = append(worse[v], c)
 		}
 	}

@@ -27,11 +27,10 @@ const (
 
 // violation is what a judge has found.
 type violation struct {
-	symptom    symptom
-	service    plan.Service // the zero Service if it is about none
-	reusedPort bool         // it is about connections from source ports that were used before
-	details    string
-	event      int // after which it was found, counted from 1
+	symptom symptom
+	service plan.Service // the zero Service if it is about none
+	details string
+	event   int // after which it was found, counted from 1
 }
 
 func (v violation) Error() string {
