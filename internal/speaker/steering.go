@@ -129,7 +129,7 @@ func (s *steeringPart) describe(h *network.Health) {
 		return
 	}
 	status := s.status()
-	h.Ports, h.Lingering, h.Outdated = s.serving.SourcePorts(), status.Held(), status.Outdated
+	h.Ports, h.Lingering, h.Outdated = s.serving.SourcePorts(), status.AlsoHeld(), status.Outdated
 	h.Steers = status.Steers() && !s.ended
 	h.Echoes = status.Phase == steering.Following && status.Verdict.Echoes && !s.ended
 	h.SteppedBack, h.NoReturnPath = status.Verdict.Fault.Exists(), status.Returned.Off

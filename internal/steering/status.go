@@ -64,9 +64,9 @@ type Status struct {
 // Steers reports whether the kernel passes packets to other nodes, and has been seen to do it right.
 func (s Status) Steers() bool { return s.Phase == Following && s.Verdict.Works }
 
-// Held returns the addresses that other nodes cannot know this node to hold: the lingering ones, and those with which its pods
+// AlsoHeld returns the addresses that other nodes cannot know this node to hold: the lingering ones, and those with which its pods
 // call out.
-func (s Status) Held() network.AddressFilter {
+func (s Status) AlsoHeld() network.AddressFilter {
 	held := s.Lingering
 	for _, exit := range s.Exits {
 		held.Add(exit.Address)

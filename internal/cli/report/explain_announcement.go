@@ -181,7 +181,8 @@ func (e *explainer) connections(o planner.Outlook) {
 	e.step(step, advice)
 }
 
-// breakingConnections names the announcing nodes that cannot steer. That needs no attention, because nobody has asked for it.
+// breakingConnections names the announcing nodes that cannot steer. That needs attention only with distribution AllNodes, where
+// the Speaker has the condition NotSteering.
 func (e *explainer) breakingConnections(addr netip.Addr) {
 	step := Step{Title: "Connections", Address: addr.String(), Verdict: VerdictOK}
 	for _, sp := range e.Speakers {

@@ -34,7 +34,7 @@ const (
 const earlierCopyTTL, earlierSearchTTL = 12, 15
 
 const (
-	// questionsPerSecond limits the questions of a node in searches that find nothing, for each Search. A stranger can cause these
+	// questionsPerSecond limits the questions of a node in searches that find nothing, for each Search. Anybody can cause these
 	// at will. Beyond the limit, no search begins for the address during floodTime, except for connections that were found before.
 	questionsPerSecond = 1000
 	floodTime          = time.Second
@@ -111,7 +111,7 @@ func (s search) unlessRenewed(then Verdict) []Rule {
 
 // unknown returns the rules for packets of connections that this node does not know.
 func (s search) unknown() []Rule {
-	asked := append([]Rule{s.question()}, s.fromStrangers(Goto(s.chain("asked", s.asked)))...)
+	asked := append([]Rule{s.question()}, s.fromNewcomers(Goto(s.chain("asked", s.asked)))...)
 	deadline := s.until(searchDeadlineChain)
 	searches := map[netip.Addr]Verdict{}
 	for _, one := range s.Searches {
@@ -145,7 +145,7 @@ func (s search) asked() []Rule {
 		NewRule(AnyFlag{Field: State, Flags: InvalidOrEstablished}, s.sendWith(unsureTTL)).Because("perhaps outside a window"),
 		NewRule(VerdictMap{Key: EtherSource, Map: senders}).Because("back to the node that asks"),
 	}
-	if len(s.strangers()) > 0 {
+	if len(s.newcomers()) > 0 {
 		rules = append(rules, NewRule(s.toLoopback(s.kernel), Drop).Because("back to a node that is new to this one"))
 	}
 	return rules

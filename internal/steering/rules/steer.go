@@ -106,8 +106,8 @@ func (s steer) byPriority() Rule {
 		for _, p := range s.paths {
 			out = append(out, Element{Key: p.priority, Data: s.send(p)})
 		}
-		for _, p := range s.strangers() {
-			out = append(out, Element{Key: p.priority, Data: s.sendToStranger(p.link)})
+		for _, p := range s.newcomers() {
+			out = append(out, Element{Key: p.priority, Data: s.sendToNewcomer(p.link)})
 		}
 		return out
 	})
@@ -136,7 +136,7 @@ func (s steer) addIngress(l steering.Link) {
 	s.hook(identifier("ingress", l.Interface), hook, func() []Rule {
 		rules := []Rule{NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it")}
 		if len(l.Peers) > 0 {
-			rules = append(rules, s.rememberStrangers(l)...)
+			rules = append(rules, s.rememberNewcomers(l)...)
 		}
 		rules = append(rules, s.until(deadlineChain))
 		steer := func(v version) Verdict {

@@ -8,15 +8,15 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// A stranger is a node that has joined or returned since the rules were written. It gets its share of the connections all the same,
+// A newcomer is a node that has joined or returned since the rules were written. It gets its share of the connections all the same,
 // and asks this node for them. If this node's speaker or container hangs, that can go on for long.
 //
-// The tables of the IP versions have no path for a stranger. So the netdev table remembers from which MAC address a question came,
+// The tables of the IP versions have no path for a newcomer. So the netdev table remembers from which MAC address a question came,
 // and sends the packet back there. It does so only where it sees all packets anyway. Without distribution AllNodes, a node that
 // joins gets connections only if these would break without steering.
 
-// strangers returns a path for the strangers on each link. It has the priority that this node would have as a peer.
-func (n node) strangers() (out []path) {
+// newcomers returns a path for the newcomers on each link. It has the priority that this node would have as a peer.
+func (n node) newcomers() (out []path) {
 	self, known := slices.BinarySearch(n.Nodes, n.Self)
 	if !known || !n.hasIngress() {
 		return nil
@@ -27,20 +27,20 @@ func (n node) strangers() (out []path) {
 	return out
 }
 
-// askers adds the map with the stranger that has asked about a client.
+// askers adds the map with the newcomer that has asked about a client.
 func (s steer) askers(l steering.Link, v version) string {
 	name := identifier("askers"+v.name, l.Interface)
 	return s.set(Set{Name: name, Key: Concat{v.source}, Data: RawSourceMAC, Size: maxRemembered}, nil)
 }
 
-// rememberStrangers returns the rules that remember who has asked a question on a link.
-func (s steer) rememberStrangers(l steering.Link) (rules []Rule) {
+// rememberNewcomers returns the rules that remember who has asked a question on a link.
+func (s steer) rememberNewcomers(l steering.Link) (rules []Rule) {
 	for _, v := range versions {
 		remember := func(change Change, timeout time.Duration) Remember {
 			return Remember{Change: change, Set: s.askers(l, v), Key: v.source, Timeout: timeout, Data: RawSourceMAC}
 		}
 		// In a rule with EtherSource, nft would list RawSourceMAC by its name, and then not load it.
-		replace := s.chain(identifier("stranger"+v.name, l.Interface), func() []Rule {
+		replace := s.chain(identifier("newcomer"+v.name, l.Interface), func() []Rule {
 			return []Rule{NewRule(remember(Delete, 0), remember(Add, searchTime))}
 		})
 		question := NewRule(Is(v.ttl, Uint8(askTTL)), NotIn(EtherSource, s.peers(l)))
@@ -49,9 +49,9 @@ func (s steer) rememberStrangers(l steering.Link) (rules []Rule) {
 	return rules
 }
 
-// sendToStranger returns the verdict that sends a packet back to the stranger that has asked about it.
-func (s steer) sendToStranger(l steering.Link) Verdict {
-	return Goto(s.chain(identifier("to-stranger", l.Interface), func() (rules []Rule) {
+// sendToNewcomer returns the verdict that sends a packet back to the newcomer that has asked about it.
+func (s steer) sendToNewcomer(l steering.Link) Verdict {
+	return Goto(s.chain(identifier("to-newcomer", l.Interface), func() (rules []Rule) {
 		for _, v := range versions {
 			asker := Mapped{Key: v.source, Map: s.askers(l, v)}
 			rules = append(rules, s.rewrite(l, asker, s.device(l.Interface)))
@@ -60,9 +60,9 @@ func (s steer) sendToStranger(l steering.Link) Verdict {
 	}))
 }
 
-// fromStrangers returns the rules that give a verdict for the questions of strangers.
-func (s search) fromStrangers(then Verdict) (rules []Rule) {
-	for _, p := range s.strangers() {
+// fromNewcomers returns the rules that give a verdict for the questions of newcomers.
+func (s search) fromNewcomers(then Verdict) (rules []Rule) {
+	for _, p := range s.newcomers() {
 		onLink := Is(InputInterface, s.device(p.link.Interface).Value())
 		question := NewRule(Is(s.ttl, Uint8(askTTL)), onLink, Assign{Field: Priority, To: p.priority}, then)
 		rules = append(rules, question.Because("a node that is new to this one asks"))
