@@ -23,10 +23,20 @@ const (
 )
 
 // frameRate returns how many frames enter the switches per second, while the clients send nothing.
-func (p *player) frameRate(d time.Duration) float64 {
-	before, began := p.switches.frames(), time.Now()
+//
+// Resets count only with the steering container. Without it, as with any load balancer, kube-proxy does not translate the reset of
+// a connection that the node does not know. It then circulates between the node and the router until its TTL ends.
+func (p *player) frameRate(state plan.State, d time.Duration) float64 {
+	count := func() uint64 {
+		all, resets := p.switches.frames()
+		if state.Container {
+			return all
+		}
+		return all - resets
+	}
+	before, began := count(), time.Now()
 	time.Sleep(d)
-	return float64(p.switches.frames()-before) / time.Since(began).Seconds()
+	return (float64(count()) - float64(before)) / time.Since(began).Seconds()
 }
 
 // judgeQuiet finds packets that circulate or multiply. It counts frames for some time, and for a whole round if they are many.
@@ -35,9 +45,9 @@ func (p *player) judgeQuiet(state plan.State, d time.Duration) {
 	if state.Has(plan.FlushRuleset) || p.hasFound(noisy) {
 		return
 	}
-	rate, limit := p.frameRate(d), louder*p.quiet+burst
+	rate, limit := p.frameRate(state, d), louder*p.quiet+burst
 	if rate > limit && d < round {
-		rate = p.frameRate(round)
+		rate = p.frameRate(state, round)
 	}
 	if rate > limit {
 		p.report(violation{symptom: noisy, details: fmt.Sprintf("%.0f frames per second, and %.0f before the history", rate, p.quiet)})

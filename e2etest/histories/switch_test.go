@@ -1,6 +1,7 @@
 package histories
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,13 +15,15 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 )
 
-// switchRules count the frames that enter the switches, and record to which MAC address the packets of each held connection are
-// sent. The source port identifies a connection.
+// switchRules count the frames and the TCP resets that enter the switches, and record to which MAC address the packets of each held
+// connection are sent. The source port identifies a connection.
 //
 // They also limit the rate of each flow of a Service, after counting it. Clients stay far below that limit. Without it, packets
 // that multiply in one lab take both cores, and the judges of all other labs find what is not there.
 const switchRules = `table bridge histories {
 	counter frames {
+	}
+	counter resets {
 	}
 	set entries {
 		type inet_service . ether_addr
@@ -39,6 +42,7 @@ const switchRules = `table bridge histories {
 	chain prerouting {
 		type filter hook prerouting priority -300
 		counter name frames
+		tcp flags & rst == rst counter name resets
 		iifname { %[1]q, %[2]q } tcp dport { %[3]d, %[4]d } add @entries { tcp sport . ether daddr }
 		meta l4proto { tcp, udp } th sport { 80, %[3]d, %[4]d } goto limited
 		meta l4proto { tcp, udp } th dport { 80, %[3]d, %[4]d } goto limited
@@ -56,16 +60,18 @@ func watchSwitches(c *cluster) switches {
 	return switches{c}
 }
 
-// frames returns how many frames have entered the switches.
-func (s switches) frames() (n uint64) {
+// frames returns how many frames have entered the switches, and how many of them were TCP resets.
+func (s switches) frames() (all, resets uint64) {
+	counted := map[string]uint64{}
 	s.check(s.lab.InNet(lab.Switch, func() error {
 		counters, err := new(nftables.Conn).GetNamedObjects(switchTable)
 		for _, c := range counters {
-			n += c.(*nftables.NamedObj).Obj.(*expr.Counter).Packets
+			named := c.(*nftables.NamedObj)
+			counted[named.Name] = named.Obj.(*expr.Counter).Packets
 		}
 		return err
 	}))
-	return n
+	return counted["frames"], counted["resets"]
 }
 
 // takeEntries returns the nodes to which clients' packets were sent since the last call, by source port.
@@ -79,6 +85,9 @@ func (s switches) takeEntries() map[uint16][]string {
 		if len(elements) == 0 {
 			return nil
 		}
+		// While the kernel resizes a set, it can list an element twice.
+		slices.SortFunc(elements, func(x, y nftables.SetElement) int { return bytes.Compare(x.Key, y.Key) })
+		elements = slices.CompactFunc(elements, func(x, y nftables.SetElement) bool { return bytes.Equal(x.Key, y.Key) })
 		return errors.Join(conn.SetDeleteElements(set, elements), conn.Flush()) // a flush would lose those that were added since
 	}))
 	entries := map[uint16][]string{}
