@@ -210,10 +210,19 @@ kubeadm: images-host ## test the page about the control plane with kubeadm (root
 	$(GO) test -count=1 -timeout 60m -v ./e2etest/kubeadm
 
 # On clusters as people have them. CI has one with flannel by VXLAN and kube-proxy in mode iptables.
-plugins: images-host ## test Herald on network plugins, and on the oldest version of Kubernetes (root; builds them)
-	for on in "flannel -proxy-mode nftables" "flannel -proxy-mode iptables" "flannel-host-gw -proxy-mode nftables" "kube-router -proxy-mode nftables" "kube-router -proxy-mode iptables" "cilium-kube-proxy -proxy-mode iptables" cilium; do \
-		$(GO) test -count=1 -timeout 60m -run '^TestSteeringKeepsConnections$$|^TestProtocols$$|^TestBGP$$|^TestAddressesOfDeadNodeMoveOnce$$' -v ./e2etest -network $$on && \
-		$(GO) test -count=1 -timeout 60m -run '^TestNothingPlanned|^TestSteeringRests' -v ./e2etest/lifecycle -network $$on || exit; done
+# Each cluster has a target, which names the network and the mode of kube-proxy.
+NETWORKS := $(addprefix plugins/,flannel/nftables flannel/iptables flannel-host-gw/nftables kube-router/nftables kube-router/iptables \
+	cilium-kube-proxy/iptables cilium)
+
+.PHONY: $(NETWORKS) plugins/oldest-kubernetes
+plugins: $(NETWORKS) plugins/oldest-kubernetes ## test Herald on network plugins, and on the oldest version of Kubernetes (root; builds them)
+
+$(NETWORKS): ON = -network $(subst /, -proxy-mode ,$*)
+$(NETWORKS): plugins/%: images-host
+	$(GO) test -count=1 -timeout 60m -run '^TestSteeringKeepsConnections$$|^TestProtocols$$|^TestBGP$$|^TestAddressesOfDeadNodeMoveOnce$$' -v ./e2etest $(ON)
+	$(GO) test -count=1 -timeout 60m -run '^TestNothingPlanned|^TestSteeringRests' -v ./e2etest/lifecycle $(ON)
+
+plugins/oldest-kubernetes: images-host
 	$(GO) test -count=1 -timeout 60m -run '^TestTheManifest|^TestUpgrade|^TestNothingIsLost' -v ./e2etest/lifecycle -kubernetes 1.32
 
 .PHONY: test-long
