@@ -223,23 +223,29 @@ type outage struct {
 // updateOutage returns the outage of a node, and creates it if necessary. It looks for signs of life in the caches. own
 // is the report of the node's own speaker, or nil.
 func (w *Watcher) updateOutage(ctx context.Context, n *corev1.Node, own *v1beta1.Speaker, by []string) *outage {
-	last, cutOff := n.Status.NodeInfo.BootID, false
+	last := n.Status.NodeInfo.BootID
 	if own != nil {
-		// A node that dies has not reported before that it misses its witnesses or most other members.
-		last = last + own.ResourceVersion
-		cutOff = !own.Status.Gossip.Majority || slices.ContainsFunc(own.Status.Gossip.Missing, func(n string) bool { return slices.Contains(by, n) })
+		last += own.ResourceVersion
 	}
 	c := w.outages[n.Name]
 	if c == nil {
 		c = &outage{witnesses: by, noSpeaker: own == nil, lastWritten: last}
 		c.ctx, c.cancel = context.WithCancel(ctx)
 		w.outages[n.Name] = c
+		_, marked := w.policy.marked[n.Name]
+		c.alive.Store(!marked && own != nil && cutOff(own.Status.Gossip, by))
 		w.watchLease(n.Name, c)
 	}
-	if cutOff || c.lastWritten != last {
+	if c.lastWritten != last {
 		c.alive.Store(true)
 	}
 	return c
+}
+
+// cutOff reports whether a node misses its witnesses or most other members. A node that dies has not reported that before. This
+// only holds when its outage begins: a node that it missed then can return, and become a witness.
+func cutOff(own v1beta1.GossipStatus, witnesses []string) bool {
+	return !own.Majority || slices.ContainsFunc(own.Missing, func(n string) bool { return slices.Contains(witnesses, n) })
 }
 
 // watchLease records a sign of life when the kubelet renews the node's Lease.

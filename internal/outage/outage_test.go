@@ -226,6 +226,28 @@ func TestSignOfLifeKeepsPodsReady(t *testing.T) {
 	})
 }
 
+// n3 died first, so the last report of n2 says that n3 is missing. Then n3 returns, and becomes a witness of n2.
+func TestLastReportOfADeadNodeIsNoSignOfLife(t *testing.T) {
+	for _, gap := range []time.Duration{0, time.Second} { // in which too few witnesses report n2
+		stage(t, func(s *scene) {
+			s.api.Create("speakers", &v1beta1.Speaker{ObjectMeta: metav1.ObjectMeta{Name: "n3"}})
+			s.api.EditSpeaker("n2", func(sp *v1beta1.Speaker) { sp.Status.Gossip.Missing = []string{"n3"} })
+			s.watcher(true)
+			s.report(false, false)
+			s.want("n2 does not answer", s.after(time.Second), without)
+			if gap > 0 {
+				s.api.EditSpeaker("n1", func(sp *v1beta1.Speaker) { sp.Status.Unreachable = nil })
+				s.after(gap)
+			}
+			s.api.EditSpeaker("n3", func(sp *v1beta1.Speaker) {
+				sp.Status.Gossip = v1beta1.GossipStatus{Majority: true, Missing: []string{"n2"}}
+				sp.Status.Unreachable = []v1beta1.UnreachableNode{{Node: "n2"}}
+			})
+			s.want(fmt.Sprint("n3 reports it too, after a gap of ", gap), s.after(time.Minute), without)
+		})
+	}
+}
+
 // The node's firewall may drop all connections, and it has no speaker that could report.
 func TestNodeWithoutASpeakerHasTimeForAHeartbeat(t *testing.T) {
 	for _, lives := range []bool{true, false} {
