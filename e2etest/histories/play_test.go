@@ -53,7 +53,7 @@ func play(t *testing.T, root string, h plan.History) []violation {
 	t.Logf("%vTo repeat it, as root: make histories HISTORIES='-seeds %d -run %s'", h, h.Seed, t.Name())
 	c := startCluster(t, root, h)
 	p := &player{cluster: c, clients: startClients(c)}
-	p.quiet = p.frameRate(h.Start, 2 * glance) // before any client has sent, which is enough to cause some faults
+	p.quiet = p.frameRate(h.Start, 2*glance) // before any client has sent, which is enough to cause some faults
 	if p.waitUntilServed(h.Start); len(p.violations) > 0 {
 		t.Fatalf("the history cannot begin: %v", p.violations)
 	}
