@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -106,7 +107,8 @@ func TestHeraldctlCommandsExist(t *testing.T) {
 
 func TestMakeTargetsExist(t *testing.T) {
 	root, _ := documentation(t)
-	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
+	// Some targets come from variables, so make lists them.
+	rules, err := exec.CommandContext(t.Context(), "make", "--directory", root, "--print-data-base", "--dry-run", "help").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +118,7 @@ func TestMakeTargetsExist(t *testing.T) {
 			continue
 		}
 		for _, target := range l.words[1:] {
-			if seen++; !strings.Contains(target, "=") && !strings.Contains(string(makefile), "\n"+target+":") {
+			if seen++; !strings.Contains(target, "=") && !strings.Contains(string(rules), "\n"+target+":") {
 				t.Errorf("%s: make has no target %s", l.at, target)
 			}
 		}
