@@ -119,7 +119,7 @@ func TestBGP(t *testing.T) {
 		began, w := time.Now(), watchNextHops(t, address)
 		p := newConnections(t, "remote", address, 4*probe.DefaultInterval) // a node that starts needs the machine
 		start()
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), nodeStartLimit())
 		defer cancel()
 		used, err := w.Wait(ctx, func(hops []netip.Addr) bool { return len(hops) == len(all) })
 		if err != nil {

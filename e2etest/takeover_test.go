@@ -16,6 +16,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
 )
 
@@ -119,10 +120,18 @@ func restore(t *testing.T, start func(ctx context.Context, node string) error, n
 	}
 }
 
+// nodeStartLimit returns how long a node may need until its pods are ready. Cilium first compiles its programs.
+func nodeStartLimit() time.Duration {
+	if options.Network == lab.Cilium || options.Network == lab.CiliumBeside {
+		return 6 * time.Minute
+	}
+	return 2 * time.Minute
+}
+
 // waitForNode waits until a node, all speakers and the test application are ready.
 func waitForNode(t *testing.T, node string) {
 	t.Helper()
-	within(t, 2*time.Minute, func(ctx context.Context) error {
+	within(t, nodeStartLimit(), func(ctx context.Context) error {
 		n, err := kube.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
 		if err != nil {
 			return err
