@@ -113,7 +113,7 @@ func TestBGP(t *testing.T) {
 		report := p.Stop()
 		t.Logf("the router removed the dead node after %v, and connections failed for %v; %v", removed.At.Sub(killed), report.FailureWindow().Length(), report)
 		waitForNextHops(t, address, all[:2]...)
-		reachable(t, "remote", address)
+		waitForLivePodsOnly(t, "remote", address)
 	})
 	t.Run("it uses the node again when that can serve connections", func(t *testing.T) {
 		began, w := time.Now(), watchNextHops(t, address)
@@ -132,6 +132,20 @@ func TestBGP(t *testing.T) {
 		t.Logf("the router uses the node again after %v; %v", used.At.Sub(began), report)
 		(&addressReport{addr: address, connections: report, rerouted: used.At}).checkFailures(t)
 		waitForNode(t, all[2])
+	})
+}
+
+// waitForLivePodsOnly waits until the service proxies have stopped using the pods of a dead node: many requests in a row succeed.
+func waitForLivePodsOnly(t *testing.T, from string, a netip.Addr) {
+	t.Helper()
+	const inARow = 100
+	within(t, 30*time.Second, func(ctx context.Context) (err error) {
+		for i := 0; i < inARow && err == nil; i++ {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			_, err = get(ctx, from, hostPort(a, 80))
+			cancel()
+		}
+		return err
 	})
 }
 
