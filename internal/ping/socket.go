@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/privilege"
+	"heraldlb.io/herald/internal/sockets"
 )
 
 // socket is a packet socket on one interface. It receives IP packets without the Ethernet header.
@@ -21,44 +22,24 @@ type socket struct {
 }
 
 // open opens a socket that receives no packets until its filter is set.
-//
-// The socket is for all protocols, although it needs only two. The filter of such a socket runs before the kernel
-// processes a packet, which costs about 30 ns. For a socket of one protocol, the kernel first copies every packet of
-// the interface, which costs 150 ns.
 func open(name string) (*socket, error) {
 	ifi, err := net.InterfaceByName(name)
 	if err != nil {
 		return nil, err
 	}
-	nothing, err := bpf.Assemble([]bpf.Instruction{bpf.RetConstant{Val: 0}})
-	if err != nil {
-		return nil, err
-	}
 	s := &socket{buf: make([]byte, ifi.MTU)}
 	err = privilege.With(privilege.NetRaw, func() (err error) {
-		s.Conn, err = packet.Listen(ifi, packet.Datagram, unix.ETH_P_ALL, &packet.Config{Filter: nothing})
+		s.Conn, err = sockets.Incoming(ifi, packet.Datagram, []bpf.Instruction{bpf.RetConstant{Val: 0}})
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	s.raw, err = s.SyscallConn()
-	if err == nil {
-		err = s.control("setsockopt PACKET_IGNORE_OUTGOING", func(fd int) error {
-			return unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1)
-		})
-	}
-	if err != nil {
+	if s.raw, err = s.SyscallConn(); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
-}
-
-func (s *socket) control(call string, f func(fd int) error) error {
-	var err error
-	ctlErr := s.raw.Control(func(fd uintptr) { err = f(int(fd)) })
-	return errors.Join(ctlErr, os.NewSyscallError(call, err))
 }
 
 // receive waits for a packet, and returns it with the interface and MAC of the neighbor that sent it. The packet is
@@ -81,5 +62,7 @@ func (s *socket) receive() (b []byte, neighbor *unix.SockaddrLinklayer, err erro
 
 // send sends a packet to a neighbor. It fails instead of waiting.
 func (s *socket) send(b []byte, neighbor *unix.SockaddrLinklayer) error {
-	return s.control("sendto", func(fd int) error { return unix.Sendto(fd, b, unix.MSG_DONTWAIT, neighbor) })
+	var err error
+	failed := s.raw.Control(func(fd uintptr) { err = unix.Sendto(int(fd), b, unix.MSG_DONTWAIT, neighbor) })
+	return errors.Join(failed, os.NewSyscallError("sendto", err))
 }

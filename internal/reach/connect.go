@@ -217,11 +217,14 @@ const (
 // listen opens a socket for TCP segments of one address family that have a port in a range. It receives no frames that
 // this node sends.
 func listen(ifi *net.Interface, v4 bool, first, last int) (c *packet.Conn, err error) {
-	etherType, protocol, tcp := unix.ETH_P_IPV6, uint32(ethernetLen+6), uint32(ethernetLen+ipv6Len)
+	etherType, protocol, tcp := uint32(unix.ETH_P_IPV6), uint32(ethernetLen+6), uint32(ethernetLen+ipv6Len)
 	if v4 {
 		etherType, protocol, tcp = unix.ETH_P_IP, ethernetLen+9, ethernetLen+ipv4Len
 	}
-	filter := append([]bpf.Instruction{bpf.LoadAbsolute{Off: protocol, Size: 1}}, sockets.Require(unix.IPPROTO_TCP)...)
+	filter := slices.Concat(
+		[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtProto}}, sockets.Require(etherType),
+		[]bpf.Instruction{bpf.LoadAbsolute{Off: protocol, Size: 1}}, sockets.Require(unix.IPPROTO_TCP),
+	)
 	for _, port := range []uint32{tcp, tcp + 2} {
 		filter = append(filter,
 			bpf.LoadAbsolute{Off: port, Size: 2},
@@ -230,12 +233,8 @@ func listen(ifi *net.Interface, v4 bool, first, last int) (c *packet.Conn, err e
 			bpf.RetConstant{Val: 2048},
 		)
 	}
-	program, err := bpf.Assemble(append(filter, bpf.RetConstant{Val: 0}))
-	if err != nil {
-		return nil, err
-	}
 	err = privilege.With(privilege.NetRaw, func() (err error) {
-		c, err = packet.Listen(ifi, packet.Raw, etherType, &packet.Config{Filter: program})
+		c, err = sockets.Incoming(ifi, packet.Raw, append(filter, bpf.RetConstant{Val: 0}))
 		return err
 	})
 	return c, err

@@ -27,11 +27,7 @@ func on(h *nettest.Host, script string) {
 
 // This node, a router and a server share a link. The router forwards packets to the server, which answers directly.
 func TestRouterThatDropsTheNextPacketIsFound(t *testing.T) {
-	for _, program := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
+	needPrograms(t)
 	router, server, via := nettest.NewHost(t), nettest.NewHost(t), network.MAC{2, 0, 0, 0, 0, 1}
 	router.Connect(nettest.Wire{Name: "port1", PeerMAC: via[:], There: []string{"192.0.2.1/24", "2001:db8::1/64"}})
 	server.Connect(nettest.Wire{Name: "port2",
@@ -75,6 +71,38 @@ func TestRouterThatDropsTheNextPacketIsFound(t *testing.T) {
 	}
 	if n := accepted.Load(); n > 0 {
 		t.Errorf("the application has got %d connections", n)
+	}
+}
+
+// The router chooses this node to serve the flows. Cilium takes such packets before the kernel's IP layer sees them.
+func TestFlowsThatComeBackAreSeenBeforeTheServiceProxyTakesThem(t *testing.T) {
+	needPrograms(t)
+	router, via := nettest.NewHost(t), network.MAC{2, 0, 0, 0, 0, 1}
+	router.Connect(nettest.Wire{Name: "back0", PeerMAC: via[:],
+		Here: []string{"198.51.100.3/24"}, There: []string{"198.51.100.1/24"}})
+	on(router, "echo 1 > /proc/sys/net/ipv4/ip_forward; ip route add 203.0.113.1 via 198.51.100.3")
+	router.Reaches("198.51.100.3")
+	const proxy = `table netdev proxy { chain c { type filter hook ingress device back0 priority 0; tcp dport 80 drop; }; }`
+	if out, err := exec.Command("nft", proxy).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	t.Cleanup(func() { check(t, exec.Command("nft", "delete table netdev proxy").Run()) })
+	ifi, err := net.InterfaceByName("back0")
+	check(t, err)
+	got, err := Connect(ifi, []Target{{Source: netip.MustParseAddr("198.51.100.3"), Via: via, Routed: true,
+		Addr: netip.MustParseAddr("203.0.113.1"), Port: 80, Flows: usualFlows}})
+	check(t, err)
+	if got[0] != (Result{}) {
+		t.Errorf("got %+v, want no flow to be counted", got[0])
+	}
+}
+
+func needPrograms(t *testing.T) {
+	t.Helper()
+	for _, program := range []string{"ip", "nft"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(err)
+		}
 	}
 }
 
