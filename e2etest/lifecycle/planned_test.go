@@ -91,7 +91,8 @@ func TestSteeringRestsWithoutKubeProxy(t *testing.T) {
 	}
 	s := begin(t)
 	s.survived("the installation", s.holdWith(defaultManifest(), "dev"))
-	s.heraldctl("status") // both fail while something needs attention
+	s.heraldctl("test") // all three fail while something needs attention
+	s.heraldctl("status")
 	s.heraldctl("doctor")
 	if tables, err := heraldTables(t.Context()); err != nil || tables != "" {
 		t.Errorf("nodes have the tables %q (%v), want none", tables, err)
