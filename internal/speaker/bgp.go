@@ -27,31 +27,46 @@ type BGP interface {
 
 // bgpPart announces routes to this node's BGP peers. It does not need the ring, because every node announces for itself.
 type bgpPart struct {
-	*shared
-	steering   *steeringPart
+	basePart
 	driver     BGP  // nil without BGP
 	off        bool // every peer waits
 	drainDelay time.Duration
 	passwords  map[string]cluster.Password // by Secret
-	peers      []bgp.Peer
-	waiting    []v1beta1.BGPSession // with peers for which something is missing, such as a password
-	applied    bool                 // the driver knows the peers
-	sessions   []bgp.Session        // as last read
-	stale      bool                 // they may have changed since
+	waiting    []v1beta1.BGPSession        // with peers for which something is missing, such as a password
+	applied    bool                        // the driver knows the peers
+	sessions   []bgp.Session               // as last read
+	stale      bool                        // they may have changed since
 }
 
 // SpeakBGP makes the loop announce by BGP too. It must be called before Run. While this node drains, routers have drainDelay to choose other nodes.
 func (l *Loop) SpeakBGP(driver BGP, drainDelay time.Duration) {
-	l.bgp.driver, l.bgp.drainDelay = driver, drainDelay
+	b := partOf[*bgpPart](l)
+	b.driver, b.drainDelay = driver, drainDelay
 	l.routes.SetDrainDelay(drainDelay)
 }
 
 // SpeakNoBGP makes the loop report for each peer of this node that BGP is disabled.
-func (l *Loop) SpeakNoBGP() { l.bgp.driver, l.bgp.off = &silentBGP{}, true }
+func (l *Loop) SpeakNoBGP() {
+	b := partOf[*bgpPart](l)
+	b.driver, b.off = &silentBGP{}, true
+}
+
+func (b *bgpPart) wakeup() (<-chan struct{}, func()) {
+	if b.driver == nil {
+		return nil, nil
+	}
+	return b.driver.Changed(), func() { b.stale = true }
+}
+
+func (b *bgpPart) read(c *changes) {
+	if c.Passwords != nil {
+		b.passwords = c.Passwords
+	}
+}
 
 func (b *bgpPart) update(c *changes) time.Time {
-	if b.driver == nil || !b.steering.holdBack.IsZero() {
-		return b.steering.holdBack
+	if b.driver == nil || !b.holdBack.IsZero() {
+		return b.holdBack
 	}
 	if !c.joined && !c.proven { // only members know whether others can serve
 		return time.Time{}
@@ -59,15 +74,15 @@ func (b *bgpPart) update(c *changes) time.Time {
 	again := !b.applied || c.Config != nil || c.Nodes != nil || c.Passwords != nil
 	if again {
 		b.updatePeers()
-		names := make([]string, 0, len(b.peers))
-		for _, peer := range b.peers {
+		names := make([]string, 0, len(b.published.peers))
+		for _, peer := range b.published.peers {
 			names = append(names, peer.Name)
 		}
 		b.routes.SetPeers(names)
 	}
 	evaluated := b.routes.Pending()
 	if changed := b.routes.Update(time.Now()); again || len(changed) > 0 {
-		b.driver.Set(b.peers, b.routes.Routes())
+		b.driver.Set(b.published.peers, b.routes.Routes())
 		b.applied, b.stale, c.moved = true, true, true
 	}
 	if b.stale {
@@ -75,7 +90,7 @@ func (b *bgpPart) update(c *changes) time.Time {
 	}
 	for _, addr := range evaluated {
 		var services []types.NamespacedName
-		if len(b.peers) > 0 && !b.observes {
+		if len(b.published.peers) > 0 && !b.observes {
 			services = b.routes.Services(addr)
 		}
 		b.services.routed(addr, services, time.Now())
@@ -89,8 +104,8 @@ func (b *bgpPart) update(c *changes) time.Time {
 // updatePeers updates the peers of this node with their passwords. A peer whose Secret is missing is suspended, unless there already is a
 // session: then its last valid settings stay in force.
 func (b *bgpPart) updatePeers() {
-	before, suspended := b.peers, b.waiting
-	b.peers = nil
+	before, suspended := b.published.peers, b.waiting
+	b.published.peers = nil
 	n, known := b.state.Nodes[b.node]
 	if !known {
 		return
@@ -133,7 +148,7 @@ func (b *bgpPart) updatePeers() {
 				}
 			}
 		}
-		b.peers = append(b.peers, peer)
+		b.published.peers = append(b.published.peers, peer)
 	}
 }
 

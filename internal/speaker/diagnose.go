@@ -13,7 +13,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/reports"
@@ -30,23 +29,18 @@ const (
 	mostPods    = 30
 )
 
-// diagnosis looks for the reason why other nodes do not reach Services that this node announces. The Services' conditions say that they do not.
-type diagnosis struct {
-	*shared
-	servicePath func() kubeproxy.Health
-	pods        func(context.Context, types.NamespacedName) ([]kube.Pod, error) // of a Service
-	answers     func(within time.Duration, ports ...netip.AddrPort) bool
+// diagnosisPart looks for the reason why other nodes do not reach Services that this node announces. The Services'
+// conditions say that they do not.
+type diagnosisPart struct {
+	basePart
+	pods    func(context.Context, types.NamespacedName) ([]kube.Pod, error) // of a Service
+	answers func(within time.Duration, ports ...netip.AddrPort) bool
 
-	failing map[types.NamespacedName]*failure
+	failing map[types.NamespacedName]time.Time // when each was last diagnosed; zero for never
 	busy    bool
-	done    chan finding
+	found   finding // belongs to the goroutine of a diagnosis until it sends on done
+	done    chan struct{}
 	news    []types.NamespacedName // whose reason has changed since the last update
-}
-
-// failure is a Service that other nodes do not reach.
-type failure struct {
-	diagnosed time.Time // last; zero for never
-	reasons   reasons
 }
 
 // reasons are those for IPv4 and IPv6. Pods can be unreachable by one of them.
@@ -58,46 +52,34 @@ type finding struct {
 	reasons reasons
 }
 
-func newDiagnosis(s *shared, c Config) *diagnosis {
-	if c.ServicePath == nil {
-		c.ServicePath = func() kubeproxy.Health { return kubeproxy.Unmeasured }
-	}
-	return &diagnosis{shared: s, servicePath: c.ServicePath, pods: c.Pods, answers: c.Answers,
-		failing: map[types.NamespacedName]*failure{}, done: make(chan finding, 1)}
+func newDiagnosis(base basePart, c Config) *diagnosisPart {
+	base.published.causes = map[types.NamespacedName]reasons{}
+	return &diagnosisPart{basePart: base, pods: c.Pods, answers: c.Answers,
+		failing: map[types.NamespacedName]time.Time{}, done: make(chan struct{}, 1)}
 }
 
-// explain adds to the report on an owned address why other nodes do not reach it, if this is known.
-func (d *diagnosis) explain(a *v1beta1.Announcement) {
-	known := d.failing[types.NamespacedName{Namespace: a.Namespace, Name: a.Name}]
-	if known == nil || a.Role != v1beta1.RoleOwner || a.Reason != "" {
-		return
-	}
-	if a.Message = known.reasons.v4; strings.Contains(a.Address, ":") {
-		a.Message = known.reasons.v6
-	}
-	if a.Message != "" {
-		a.Reason = v1beta1.ReasonNotServing
-	}
-}
+func (d *diagnosisPart) wakeup() (<-chan struct{}, func()) { return d.done, d.finish }
 
 // finish records the result of a diagnosis.
-func (d *diagnosis) finish(f finding) {
+func (d *diagnosisPart) finish() {
 	d.busy = false
-	if still := d.failing[f.service]; still != nil && still.reasons != f.reasons {
-		still.reasons = f.reasons
+	f := d.found
+	if _, still := d.failing[f.service]; still && d.published.causes[f.service] != f.reasons {
+		d.published.causes[f.service] = f.reasons
 		d.news = append(d.news, f.service)
 	}
 }
 
-func (d *diagnosis) update(c *changes) time.Time {
+func (d *diagnosisPart) update(c *changes) time.Time {
 	for key, svc := range c.Services {
 		if _, known := d.failing[key]; svc.Unreached == known {
 			continue
 		}
 		if svc.Unreached {
-			d.failing[key] = &failure{}
+			d.failing[key] = time.Time{}
 		} else {
 			delete(d.failing, key)
+			delete(d.published.causes, key)
 			d.news = append(d.news, key)
 		}
 	}
@@ -110,11 +92,13 @@ func (d *diagnosis) update(c *changes) time.Time {
 	if len(d.failing) == 0 || d.busy || d.pods == nil {
 		return time.Time{}
 	}
-	next := slices.MinFunc(slices.Collect(maps.Keys(d.failing)), func(x, y types.NamespacedName) int { return d.failing[x].diagnosed.Compare(d.failing[y].diagnosed) })
-	if again := d.failing[next].diagnosed.Add(diagnoseEvery); again.After(c.now) {
+	next := slices.MinFunc(slices.Collect(maps.Keys(d.failing)), func(x, y types.NamespacedName) int {
+		return d.failing[x].Compare(d.failing[y])
+	})
+	if again := d.failing[next].Add(diagnoseEvery); again.After(c.now) {
 		return again
 	}
-	d.failing[next].diagnosed = c.now
+	d.failing[next] = c.now
 	ours := d.leadToPods()
 	if !slices.ContainsFunc(d.state.Services[next].Held, func(h service.Held) bool { _, is := ours[h.Addr]; return is }) {
 		return c.now.Add(diagnoseEvery / 10) // another node announces it
@@ -122,7 +106,10 @@ func (d *diagnosis) update(c *changes) time.Time {
 	d.busy = true
 	svc := d.state.Services[next]
 	through := passage{entries: d.entries(), local: !svc.IPv4.Anywhere && !svc.IPv6.Anywhere}
-	go func() { d.done <- finding{next, d.diagnose(next, through)} }()
+	go func() {
+		d.found = finding{next, d.diagnose(next, through)}
+		d.done <- struct{}{}
+	}()
 	return time.Time{}
 }
 
@@ -133,7 +120,7 @@ type passage struct {
 }
 
 // diagnose looks at what Herald can see on this node: the service proxy, the way to the pods, and a setting of bridges.
-func (d *diagnosis) diagnose(key types.NamespacedName, through passage) (why reasons) {
+func (d *diagnosisPart) diagnose(key types.NamespacedName, through passage) (why reasons) {
 	if health := d.servicePath(); health == kubeproxy.Silent || health == kubeproxy.Unhealthy {
 		text := "the service proxy of node " + d.node + " does not work: check kube-proxy there"
 		return reasons{text, text}
@@ -166,7 +153,7 @@ func (d *diagnosis) diagnose(key types.NamespacedName, through passage) (why rea
 }
 
 // unreachablePods returns the nodes on which no pod of a Service answers this node, by IPv4 and by IPv6.
-func (d *diagnosis) unreachablePods(key types.NamespacedName, through passage) (four, six []string) {
+func (d *diagnosisPart) unreachablePods(key types.NamespacedName, through passage) (four, six []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), diagnoseTimeout)
 	defer cancel()
 	pods, err := d.pods(ctx, key)

@@ -26,10 +26,10 @@ func TestOnlyPodsToWhichTheNodeForwardsAreBlamed(t *testing.T) {
 		{"policy Local", local("n1", "192.0.2.100"), ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var diagnosis *diagnosis
+			var diagnosis *diagnosisPart
 			asked := make(chan struct{}, 100)
 			w := newWorldWith(t, func(l *Loop) {
-				diagnosis = l.diagnosis
+				diagnosis = partOf[*diagnosisPart](l)
 				diagnosis.pods = func(context.Context, types.NamespacedName) ([]kube.Pod, error) {
 					asked <- struct{}{}
 					return []kube.Pod{{Node: "n1", Port: own}, {Node: "n2", Port: remote}}, nil
@@ -41,7 +41,7 @@ func TestOnlyPodsToWhichTheNodeForwardsAreBlamed(t *testing.T) {
 			w.serve("web", c.service)
 			<-asked
 			synctest.Wait()
-			if got := diagnosis.failing[key("web")].reasons.v4; got != c.want {
+			if got := diagnosis.published.causes[key("web")].v4; got != c.want {
 				t.Errorf("%s: the cause is %q, want %q", c.name, got, c.want)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/go-kit/log/level"
+	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -17,6 +18,7 @@ import (
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/layer2"
+	registry "heraldlb.io/herald/internal/metrics"
 	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/problem"
@@ -32,8 +34,11 @@ const (
 	emptyingTime = 30 * time.Second
 )
 
-// kernelFacts are what the node's kernel does with packets of clients.
-type kernelFacts struct {
+// kernelPart finds out what the node's kernel does with packets of clients.
+type kernelPart struct {
+	basePart
+	gauge prometheus.Gauge // the length of kernel
+
 	checked  time.Time              // when updateDrops last ran
 	kernel   []layer2.KernelAddress // addresses of Services for which the kernel answers by itself
 	filtered []layer2.Filtered      // interfaces on which the kernel drops packets of clients
@@ -41,55 +46,78 @@ type kernelFacts struct {
 	wasFull  time.Time              // when it was last found full
 	bridged  string                 // see filteredGuests
 	v4, v6   routing
-	exits    []string // the interfaces of the default routes
-	ways     []string // these, and those by which requests come
 
 	tableFull func() (limit int, full bool)
 	uplinks   func(v4 bool) []string // see netmon.Uplinks
 }
 
-func newKernelFacts() kernelFacts {
-	return kernelFacts{tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks}
+func newKernel(base basePart, reg prometheus.Registerer) *kernelPart {
+	gauge := registry.Factory{Registerer: reg}.Gauge("herald_layer2_kernel_addresses",
+		"Addresses of Services for which this node's kernel itself answers, because they are bound to an interface.")
+	return &kernelPart{basePart: base, gauge: gauge, tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks}
 }
 
-// kernelProblems returns which packets the kernel drops.
-func (r *reportPart) kernelProblems() []problem.Report {
-	return []problem.Report{
-		problem.ReversePathFiltered.Report(filteredPackets(r.filtered)),
-		problem.ConntrackFull.Report(fullTable(r.full)),
-		problem.BridgeFiltered.Report(r.bridged),
-		problem.NoReturnRoute.Report(missingRoutes(r.loop.node, r.v4, r.v6)),
+func (k *kernelPart) update(c *changes) time.Time {
+	if !c.joined {
+		return time.Time{}
 	}
+	if c.links || len(c.Services) > 0 {
+		k.updateKernelAddresses()
+	}
+	if c.now.Sub(k.checked) >= k.dropsInterval() {
+		k.checked = c.now
+		k.updateDrops()
+		k.published.dropped = k.dropped()
+	}
+	return k.checked.Add(k.dropsInterval())
 }
 
-func (r *reportPart) dropsInterval() time.Duration {
-	if r.loop.steering.status().Steers() && len(r.loop.state.Holders) > 0 {
+// addStatus adds for which addresses the kernel answers, and which packets it drops.
+func (k *kernelPart) addStatus(s *v1beta1.SpeakerStatus) {
+	for _, a := range k.kernel[:min(len(k.kernel), mostListed)] {
+		one := v1beta1.KernelAddress{Address: a.Addr.String(), Bound: a.Bound, Interface: a.Interface}
+		s.KernelAddresses = append(s.KernelAddresses, one)
+	}
+	addProblems(s,
+		problem.ReversePathFiltered.Report(filteredPackets(k.filtered)),
+		problem.ConntrackFull.Report(fullTable(k.full)),
+		problem.BridgeFiltered.Report(k.bridged),
+		problem.NoReturnRoute.Report(missingRoutes(k.node, k.v4, k.v6)),
+	)
+}
+
+func (k *kernelPart) dropsInterval() time.Duration {
+	if k.published.steering.Steers() && len(k.state.Holders) > 0 {
 		return steeredDropsInterval
 	}
 	return dropsInterval
 }
 
 // dropped returns the families of which the kernel drops packets of some clients, or their replies.
-func (r *reportPart) dropped() network.Families {
-	full := r.checked.Sub(r.wasFull) < emptyingTime && !r.wasFull.IsZero()
-	return network.Families{IPv4: full || r.v4.lacks.IsValid() || len(r.filtered) > 0, IPv6: full || r.v6.lacks.IsValid()}
+func (k *kernelPart) dropped() network.Families {
+	full := k.checked.Sub(k.wasFull) < emptyingTime && !k.wasFull.IsZero()
+	return network.Families{
+		IPv4: full || k.v4.lacks.IsValid() || len(k.filtered) > 0,
+		IPv6: full || k.v6.lacks.IsValid(),
+	}
 }
 
 // updateDrops checks whether the kernel drops packets of clients, because of its reverse path filters or because its connection tracking
 // table is full.
-func (r *reportPart) updateDrops() {
-	r.full = 0
-	if limit, full := r.tableFull(); full {
-		r.full, r.wasFull = limit, r.checked
+func (k *kernelPart) updateDrops() {
+	k.full = 0
+	if limit, full := k.tableFull(); full {
+		k.full, k.wasFull = limit, k.checked
 	}
-	r.updateRoutes()
-	r.bridged = filteredGuests(r.loop.entries())
-	filtered, err := r.loop.layer2.driver.FilteredInterfaces(r.bringsClients)
+	k.updateRoutes()
+	k.bridged = filteredGuests(k.entries())
+	filtered, err := k.announcer.FilteredInterfaces(k.bringsClients)
 	if err != nil {
-		level.Warn(r.loop.logger).Log("msg", "cannot check whether reverse path filters drop clients' packets", "node", r.loop.node, "err", err)
+		level.Warn(k.logger).Log("msg", "cannot check whether reverse path filters drop clients' packets",
+			"node", k.node, "err", err)
 		return
 	}
-	r.filtered = filtered
+	k.filtered = filtered
 }
 
 // routing is what this node knows of its routes to distant hosts of an address family.
@@ -102,25 +130,25 @@ type routing struct {
 // updateRoutes looks for addresses whose distant clients get no replies. Networks without a way out have none, so it only counts if this node had a
 // route before or has one for the other family. Private addresses count only if a node that steers has lost its route: it then leaves
 // them to others, which breaks nothing.
-func (r *reportPart) updateRoutes() {
-	uplinks4, uplinks6 := r.uplinks(true), r.uplinks(false)
+func (k *kernelPart) updateRoutes() {
+	uplinks4, uplinks6 := k.uplinks(true), k.uplinks(false)
 	four, six := len(uplinks4) > 0, len(uplinks6) > 0
-	r.exits = union(uplinks4, uplinks6)
-	r.ways = union(r.exits, r.loop.entries())
+	k.published.exits = union(uplinks4, uplinks6)
+	k.published.ways = union(k.published.exits, k.entries())
 	for _, f := range []struct {
 		*routing
 		v4, has, other bool
-	}{{&r.v4, true, four, six}, {&r.v6, false, six, four}} {
+	}{{&k.v4, true, four, six}, {&k.v6, false, six, four}} {
 		before := f.lacks
 		f.had, f.lacks = f.had || f.has, netip.Addr{}
 		if f.has || !f.had && !f.other {
 			continue
 		}
-		steers := r.loop.steering.status().Verdict.Works
-		addresses := slices.Collect(maps.Keys(r.loop.leadToPods()))
+		steers := k.published.steering.Verdict.Works
+		addresses := slices.Collect(maps.Keys(k.leadToPods()))
 		if steers {
-			addresses = slices.AppendSeq(addresses, maps.Keys(r.loop.steering.served))
-			if len(r.loop.state.Holders[before]) > 0 { // it has left this one to others, and must not take it back
+			addresses = slices.AppendSeq(addresses, maps.Keys(k.published.served))
+			if len(k.state.Holders[before]) > 0 { // it has left this one to others, and must not take it back
 				addresses = append(addresses, before)
 			}
 		}
@@ -153,16 +181,15 @@ func missingRoutes(node string, four, six routing) string {
 
 // bringsClients reports whether IPv4 packets for Services can arrive on an interface: this node may announce addresses there by ARP, or has
 // a BGP session with a router there.
-func (r *reportPart) bringsClients(i layer2.Interface) bool {
-	l := r.loop
-	for _, s := range l.bgp.established() {
+func (k *kernelPart) bringsClients(i layer2.Interface) bool {
+	for _, s := range k.published.sessions {
 		onLink := s.Address.Zone() == i.Name || slices.ContainsFunc(i.Subnets, func(p netip.Prefix) bool { return p.Contains(s.Address) })
 		if onLink && slices.Contains(s.Families, v1beta1.IPv4) {
 			return true
 		}
 	}
 	i.Subnets = slices.DeleteFunc(slices.Clone(i.Subnets), func(p netip.Prefix) bool { return p.Addr().Is6() })
-	return l.announcesOn(i)
+	return k.announcesOn(i)
 }
 
 // filteredPackets says which packets the reverse path filters drop; "" if there are none.
@@ -203,18 +230,18 @@ const eventKernelAnswers = "KernelAnswers"
 
 // updateKernelAddresses looks for addresses of Services for which this node's kernel answers by itself, whichever node owns them. It records an event
 // when there are first some.
-func (r *reportPart) updateKernelAddresses() {
-	l := r.loop
-	before := len(r.kernel)
-	r.kernel = l.layer2.driver.KernelAddresses(func(addr netip.Addr) bool { return len(l.state.Holders[addr]) > 0 })
-	l.layer2.metrics.kernel.Set(float64(len(r.kernel)))
-	n, known := l.state.Nodes[l.node]
-	if before > 0 || len(r.kernel) == 0 || !known {
+func (k *kernelPart) updateKernelAddresses() {
+	before := len(k.kernel)
+	k.kernel = k.announcer.KernelAddresses(func(addr netip.Addr) bool { return len(k.state.Holders[addr]) > 0 })
+	k.gauge.Set(float64(len(k.kernel)))
+	n, known := k.state.Nodes[k.node]
+	if before > 0 || len(k.kernel) == 0 || !known {
 		return
 	}
-	l.events.Record(kube.Event{
+	k.events.Record(kube.Event{
 		Regarding: nodeReference(n),
-		Type:      corev1.EventTypeWarning, Reason: eventKernelAnswers, Action: "Announce", Note: kernelNote(l.node, r.kernel),
+		Type:      corev1.EventTypeWarning, Reason: eventKernelAnswers, Action: "Announce",
+		Note: kernelNote(k.node, k.kernel),
 	})
 }
 

@@ -92,13 +92,13 @@ func (l *layer2Part) recordConflicts(changed *changes) {
 	if !l.state.SeesMajority() { // then peers are right to take over addresses of this node
 		now = slices.DeleteFunc(slices.Clone(now), func(c layer2.Conflict) bool { return l.state.IsNode(c.MAC) })
 	}
-	if !slices.Equal(l.conflicts, now) {
-		for _, c := range slices.Concat(l.conflicts, now) {
+	if !slices.Equal(l.published.conflicts, now) {
+		for _, c := range slices.Concat(l.published.conflicts, now) {
 			changed.announced[c.Addr] = struct{}{}
 		}
 	}
 	for _, c := range now {
-		if slices.Contains(l.conflicts, c) {
+		if slices.Contains(l.published.conflicts, c) {
 			continue
 		}
 		format := "%s, announced from node %s, is also used by %s on the link of %s: this node keeps answering for it"
@@ -107,5 +107,5 @@ func (l *layer2Part) recordConflicts(changed *changes) {
 		}
 		l.event(l.state.Holders[c.Addr], corev1.EventTypeWarning, eventAddressConflict, format, c.Addr, l.node, c.MAC, c.Interface)
 	}
-	l.conflicts = now
+	l.published.conflicts = now
 }

@@ -15,9 +15,25 @@ import (
 
 // This file says in the Speaker's status what the steering container does.
 
+func (s *steeringPart) addStatus(out *v1beta1.SpeakerStatus) {
+	left, counted := s.connectionsLeft()
+	out.Connections = left
+	if s.state.Nodes[s.node].Draining && counted { // a client that waits for the end of a drain needs both
+		out.Draining = true
+	}
+	out.Egress, out.ReturnPath, out.Features = s.egressStatus(), s.returnStatus(), s.features()
+	impaired := s.impaired()
+	if impaired.IPv4 {
+		out.Impaired = append(out.Impaired, v1beta1.IPv4)
+	}
+	if impaired.IPv6 {
+		out.Impaired = append(out.Impaired, v1beta1.IPv6)
+	}
+	addProblems(out, s.problems()...)
+}
+
 // features returns the state of each feature of the container.
-func (r *reportPart) features() *v1beta1.Features {
-	s := r.loop.steering
+func (s *steeringPart) features() *v1beta1.Features {
 	status := s.status()
 	f := v1beta1.Features{
 		Steering:   featureOf(status.Steers(), status.SteeringFault()),
@@ -25,7 +41,7 @@ func (r *reportPart) features() *v1beta1.Features {
 		ReturnPath: v1beta1.Feature{State: v1beta1.FeatureUnused},
 		Outdated:   status.Outdated,
 	}
-	if fault := r.returnFault(); fault.Exists() || len(status.Returned.Interfaces) > 0 {
+	if fault := s.returnFault(); fault.Exists() || len(status.Returned.Interfaces) > 0 {
 		f.ReturnPath = featureOf(!fault.Exists(), fault)
 	}
 	return &f

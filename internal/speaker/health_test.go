@@ -24,7 +24,7 @@ func (d stuckDriver) KernelAddresses(func(netip.Addr) bool) []layer2.KernelAddre
 func TestSpeakerIsNotReadyIfItsLoopHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		released := make(chan struct{})
-		w := newWorldWith(t, func(l *Loop) { l.layer2.driver = stuckDriver{l.layer2.driver.(*fakeDriver), released} })
+		w := newWorldWith(t, func(l *Loop) { l.announcer = stuckDriver{l.announcer.(*fakeDriver), released} })
 		w.ring.become(nil)
 		synctest.Wait()
 		if err := w.loop.Ready(); err != nil {

@@ -4,14 +4,20 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-kit/log/level"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/bgp"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/layer2"
 	"heraldlb.io/herald/internal/planner/owner"
+	"heraldlb.io/herald/internal/problem"
 )
 
 // Layer2 is the driver that announces with ARP and NDP; *layer2.Announcer is one.
@@ -46,46 +52,108 @@ type Layer2 interface {
 
 // layer2Part announces the addresses that this node owns, and those for which it stands in.
 type layer2Part struct {
-	*shared
-	driver  Layer2
+	basePart
 	metrics *metrics
+	stale   bool // the interfaces, or other hosts there, may have changed
 
 	standsFor map[string]int           // the number of addresses for which this node stands in, by their owner
-	rivals    []layer2.Conflict        // other hosts that use addresses of this node
-	conflicts []layer2.Conflict        // those of them that were reported
+	rivals    []layer2.Conflict        // other hosts that use addresses of this node; see recordConflicts
 	held      map[netip.Addr]time.Time // when another host last had one of these addresses first, see updateHeld
 }
 
-func newLayer2(s *shared, driver Layer2, reg prometheus.Registerer) *layer2Part {
-	l := &layer2Part{shared: s, driver: driver, metrics: newMetrics(reg),
+func newLayer2(base basePart, reg prometheus.Registerer) *layer2Part {
+	l := &layer2Part{basePart: base, metrics: newMetrics(reg), stale: true,
 		standsFor: map[string]int{}, held: map[netip.Addr]time.Time{}}
-	s.owner.Heard = func(ifname string) time.Time { return l.driver.Heard(ifname) }
+	l.owner.Heard = func(ifname string) time.Time { return l.announcer.Heard(ifname) }
 	return l
+}
+
+func (l *layer2Part) wakeup() (<-chan struct{}, func()) {
+	return l.announcer.Changed(), func() { l.stale = true }
+}
+
+func (l *layer2Part) read(c *changes) {
+	if c.Config != nil {
+		l.announcer.Use(namedInterfaces(c.Config))
+		l.announcer.FollowRouters(slices.ContainsFunc(c.Config.Pools, config.Pool.FollowsNodes))
+	}
+	if l.stale {
+		l.readInterfaces(c)
+	}
+}
+
+func (l *layer2Part) readInterfaces(c *changes) {
+	c.links = true
+	l.rivals = l.announcer.Conflicts()
+	now := l.announcer.Interfaces()
+	if l.started && cluster.Gained(l.published.links.given, now) {
+		// The interface may be the one that leads to the peers. If this node considered itself alone now, it would take
+		// over their addresses.
+		l.ring.Recheck()
+	}
+	l.published.links.update(l.state.Config, now)
+	if l.state.SetAttached(l.announcer.Attached()) {
+		c.steering = true // its table names the links, and the ring does not change if the interface had no carrier
+	}
 }
 
 func (l *layer2Part) update(c *changes) time.Time {
 	if !c.joined {
 		return time.Time{}
 	}
-	l.owner.SetAnswers(l.driver.Answers())
+	l.stale = false // not earlier, because the first step in the ring must see the links as changed
+	if c.returned {
+		l.announcer.Remind()
+	}
+	if c.ring {
+		l.announcer.SetPeers(macs(c.members, l.node))
+	}
+	l.owner.SetAnswers(l.announcer.Answers())
 	l.owner.SetSuspected(l.ring.Suspected())
-	l.owner.SetSilent(l.driver.Silent())
+	l.owner.SetSilent(l.announcer.Silent())
 	p := l.owner.Plan(c.now)
-	c.steering = p.Dead
+	c.steering = c.steering || p.Dead
 	for _, addr := range p.Decided {
 		c.announced[addr] = struct{}{}
 	}
-	l.driver.SetMinority(!l.state.SeesMajority())
+	l.announcer.SetMinority(!l.state.SeesMajority())
 	l.apply(p, c)
 	l.recordConflicts(c)
 	return p.Wake
 }
 
+func (l *layer2Part) renewHealth(h *gossip.Health) {
+	l.updateHeld(time.Now())
+	h.Interfaces, h.Held = l.published.links.interfaces, l.heldByOthers()
+}
+
+func (l *layer2Part) addStatus(s *v1beta1.SpeakerStatus) {
+	interfaces, conflicts := l.published.links.interfaces, l.published.conflicts
+	for _, i := range interfaces[:min(len(interfaces), mostInterfaces)] {
+		one := v1beta1.SpeakerInterface{Name: i.Name, MAC: i.MAC.String(), ARP: i.ARP, NDP: i.NDP, Silent: i.Silent}
+		for _, subnet := range i.Subnets {
+			one.Subnets = append(one.Subnets, subnet.String())
+		}
+		for _, subnet := range i.Deprecated {
+			one.Deprecated = append(one.Deprecated, subnet.String())
+		}
+		s.Interfaces = append(s.Interfaces, one)
+	}
+	for _, c := range conflicts[:min(len(conflicts), mostListed)] {
+		s.Conflicts = append(s.Conflicts, v1beta1.AddressConflict{
+			Address: c.Addr.String(), MAC: c.MAC.String(), Interface: c.Interface, Held: c.Held,
+		})
+	}
+	addProblems(s, problem.LinkSilent.Report(silentLinks(interfaces)))
+}
+
+func (l *layer2Part) leave(bgp.Departure) { l.announcer.Set(nil) }
+
 // apply carries out a Plan: it announces, then claims, and then reports. The claim must come after the announcement, because the former
 // owner stops when it receives the claim.
 func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 	if slices.ContainsFunc(p.Changes, func(c owner.Change) bool { return c.Old.AnsweredBy(l.node) || c.New.AnsweredBy(l.node) }) {
-		l.driver.Set(l.owner.Announced())
+		l.announcer.Set(l.owner.Announced())
 		changed.moved = true
 	}
 	if len(p.Claims) > 0 {
@@ -95,10 +163,10 @@ func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 		l.ring.Forget(p.Forget)
 	}
 	if p.Asks {
-		l.driver.Ask(p.Questions)
+		l.announcer.Ask(p.Questions)
 	}
 	if p.Watches {
-		l.driver.Watch(p.Suspects)
+		l.announcer.Watch(p.Suspects)
 	}
 	for _, c := range p.Changes {
 		changed.steering = changed.steering || c.Old.Owner != c.New.Owner
@@ -161,4 +229,33 @@ func (l *layer2Part) heldByOthers() []netip.Addr {
 	out := slices.AppendSeq(l.owner.HeldByGone(), maps.Keys(l.held))
 	slices.SortFunc(out, netip.Addr.Compare)
 	return slices.Compact(out)
+}
+
+// macs returns the MACs of all other members. They may announce the same addresses as this node, for example
+// during a move.
+func macs(members []gossip.Member, self string) (out []layer2.MAC) {
+	for _, m := range members {
+		if m.Node == self {
+			continue
+		}
+		for _, i := range m.Health.Interfaces {
+			out = append(out, i.MACs()...)
+		}
+	}
+	return out
+}
+
+// silentLinks says on which interfaces no neighbor answers; "" if there are none.
+func silentLinks(interfaces []gossip.Interface) string {
+	var names []string
+	for _, i := range interfaces {
+		if i.Silent {
+			names = append(names, i.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "No neighbor answers on these interfaces, so other nodes announce the addresses of these networks: " +
+		strings.Join(names, ", ")
 }

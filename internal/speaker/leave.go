@@ -10,6 +10,7 @@ import (
 	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/planner/owner"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // leave withdraws all addresses. If the speaker is only being restarted, it first asks the others to stand in for it, and gives them time.
@@ -24,8 +25,8 @@ func (l *Loop) leave() {
 		}
 	}
 	busy := len(l.owner.Announced()) > 0 && len(l.ring.Members()) > 1
-	l.report.updateStatus()
-	l.readCluster(l.cluster.Take()) // the Node may just have been cordoned
+	l.reportStatus()
+	l.readCluster() // the Node may just have been cordoned
 	if l.state.Nodes[l.node].Restarts() {
 		h := l.health
 		h.Restarting = true
@@ -34,20 +35,26 @@ func (l *Loop) leave() {
 			level.Info(l.logger).Log("msg", "restarting: this node keeps its addresses, and other nodes answer for it", "addresses", own, "node", l.node)
 			time.Sleep(owner.StandInTime)
 		}
-		l.layer2.driver.Set(nil)
-		l.bgp.leave(bgp.Restart)
+		l.leaveParts(bgp.Restart)
 		return
 	}
-	l.layer2.driver.Quiesce()
+	l.announcer.Quiesce()
 	l.draining = true
-	l.setHealth(gossip.Health{Draining: true, ServicePathDown: l.health.ServicePathDown, Interfaces: l.links.interfaces, Held: l.health.Held})
+	l.setHealth(gossip.Health{
+		Draining: true, ServicePathDown: l.health.ServicePathDown,
+		Interfaces: l.published.links.interfaces, Held: l.health.Held,
+	})
 	if busy {
 		level.Info(l.logger).Log("msg", "draining: handing addresses over to other nodes", "addresses", own, "node", l.node)
 		l.handOver()
 	}
-	l.layer2.driver.Set(nil)
-	l.bgp.leave(bgp.Drain)
-	l.report.withdraw()
+	l.leaveParts(bgp.Drain)
+}
+
+func (l *Loop) leaveParts(d bgp.Departure) {
+	for _, p := range l.parts {
+		p.leave(d)
+	}
 }
 
 // handOver continues the loop until other nodes have claimed all addresses, for at most owner.HandOver.
@@ -59,5 +66,18 @@ func (l *Loop) handOver() {
 		if len(l.owner.Announced()) == 0 || !l.wait(ctx, wake) {
 			return
 		}
+	}
+}
+
+// SteerUntil sets how a loop that stops finds out whether the rules are removed after it. It must be called before Run.
+func (l *Loop) SteerUntil(ends func() bool) { l.steeringEnds = ends }
+
+// reportEndOfSteering tells the other nodes if the rules are about to be removed. Otherwise, they would go on to send
+// packets to this node, and it would reset the connections that it does not know.
+func (l *Loop) reportEndOfSteering() {
+	if l.steeringEnds != nil && l.steeringEnds() {
+		l.rulesEnd = true
+		l.setHealth(l.health)
+		time.Sleep(steering.Settling) // until they have changed their rules
 	}
 }

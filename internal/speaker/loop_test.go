@@ -563,7 +563,8 @@ func TestTheLoop(t *testing.T) {
 		w.serve("blog", anywhere("192.0.2.100"))
 		w.announces("for another Service", "192.0.2.100")
 		w.tells("for another Service", "blog Normal AddressAnnounced: 192.0.2.100 is announced from node n1")
-		if got := testutil.ToFloat64(w.loop.layer2.metrics.takeovers.WithLabelValues("NotAlive")); got != 1 {
+		takeovers := partOf[*layer2Part](w.loop).metrics.takeovers
+		if got := testutil.ToFloat64(takeovers.WithLabelValues("NotAlive")); got != 1 {
 			t.Errorf("%v addresses were taken over from dead nodes", got)
 		}
 	})

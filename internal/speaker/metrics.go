@@ -13,7 +13,6 @@ type metrics struct {
 	takeovers   *prometheus.CounterVec
 	withdrawals *prometheus.CounterVec
 	duration    prometheus.Histogram
-	kernel      prometheus.Gauge
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -26,8 +25,6 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		duration: f.Histogram("herald_layer2_takeover_duration_seconds",
 			"Time from when this node noticed that an address needs a new owner until it announced the address.",
 			.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5),
-		kernel: f.Gauge("herald_layer2_kernel_addresses",
-			"Addresses of Services for which this node's kernel itself answers, because they are bound to an interface."),
 	}
 	for reason := range owner.TakeoverReasons() {
 		m.takeovers.WithLabelValues(string(reason))

@@ -68,34 +68,35 @@ type Config struct {
 
 // New returns the loop of a node.
 func New(c Config) *Loop {
+	if c.ServicePath == nil {
+		c.ServicePath = func() kubeproxy.Health { return kubeproxy.Unmeasured }
+	}
 	state := cluster.New(c.Node)
 	s := &shared{
-		node: c.Node, cluster: c.Cluster, state: state, owner: owner.New(state), routes: routes.New(state), serving: serving.New(state),
-		ring: c.Ring, events: c.Events, logger: c.Logger,
+		node: c.Node, state: state, owner: owner.New(state), routes: routes.New(state), serving: serving.New(state),
+		ring: c.Ring, announcer: c.Layer2, servicePath: c.ServicePath, events: c.Events, logger: c.Logger,
 		services: newServiceMetrics(c.Registerer, c.PerService, time.Now()),
 	}
 	s.serving.Owner = func(addr netip.Addr) string { return s.owner.Decision(addr).Owner }
 	l := &Loop{
-		shared:   s,
-		gossip:   c.Gossip,
-		unread:   unread{ring: true, links: true},
-		layer2:   newLayer2(s, c.Layer2, c.Registerer),
-		steering: &steeringPart{shared: s},
-		notReady: errors.New("announce: the cluster's state has not been read yet"),
+		shared:     s,
+		cluster:    c.Cluster,
+		gossip:     c.Gossip,
+		ringUnread: true,
+		notReady:   errors.New("announce: the cluster's state has not been read yet"),
 	}
-	l.bgp = &bgpPart{shared: s, steering: l.steering}
-	l.pings = &pingPart{shared: s, bgp: l.bgp}
-	l.diagnosis = newDiagnosis(s, c)
-	l.report = newReport(l, c.Answers)
-	l.reach = &reachPart{shared: s, bgp: l.bgp, report: l.report}
+	base := basePart{s}
 	l.parts = []part{
-		l.layer2,    // first, so that nothing delays a takeover
-		l.bgp,       // before steering, because clients do not reach an address without a route
-		l.steering,  // after layer 2, whose answers show which nodes are dead
-		l.pings,     // after all that announces: this node answers for what it announces
-		l.diagnosis, // before its results are reported
-		l.report,    // after all others, because it describes their result
-		l.reach,     // last, because nothing waits for it
+		newLayer2(base, c.Registerer),   // first, so that nothing delays a takeover
+		&bgpPart{basePart: base},        // before steering, because clients do not reach an address without a route
+		&steeringPart{basePart: base},   // after layer 2, whose answers show which nodes are dead
+		&pingPart{basePart: base},       // after all that announces: this node answers for what it announces
+		newDiagnosis(base, c),           // before its results are reported
+		newKernel(base, c.Registerer),   // after all that announces, because it checks the result
+		newOthers(base, c),              // before the announcements, which depend on who is present
+		newStatus(base, l.reportStatus), // after all parts that add to the status
+		newAnnouncements(base),          // after all parts that change announcements
+		&reachPart{basePart: base},      // last, because nothing waits for it
 	}
 	l.timer, l.due = idle.NewAlarm()
 	l.pulse = newPulse()

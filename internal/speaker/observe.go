@@ -49,7 +49,7 @@ func (silentEvents) Record(kube.Event) {}
 // observe makes the loop only report what it would do.
 func (l *Loop) observe() {
 	l.observes = true
-	l.layer2.driver = silentLayer2{l.layer2.driver}
+	l.announcer = silentLayer2{l.announcer}
 	l.owner.Harmless = true
 	l.events = silentEvents{}
 	l.logger = log.With(l.logger, "observes", true)

@@ -3,6 +3,7 @@ package speaker
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -15,39 +16,73 @@ import (
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/problem"
 )
 
-// others has what this speaker reports on other nodes. It only reports those of which it is a witness (see election.Witness).
-type others struct {
+// othersPart reports on other nodes. It only reports those of which this node is a witness (see election.Witness).
+type othersPart struct {
+	basePart
+	addr    netip.AddrPort  // at which this node listens for gossip
 	members []gossip.Member // as last evaluated
 	gossip  v1beta1.GossipStatus
 	probes  nodeProbes
 }
 
-// updateOthers updates which speakers are missing, and probes their nodes. It reports whether other members are present than before.
-func (r *reportPart) updateOthers(nodesChanged bool) bool {
-	l := r.loop
-	members := slices.SortedFunc(maps.Values(l.state.Members), func(x, y gossip.Member) int { return strings.Compare(x.Node, y.Node) })
+func newOthers(base basePart, c Config) *othersPart {
+	return &othersPart{
+		basePart: base, addr: c.Gossip,
+		probes: nodeProbes{answers: c.Answers, changed: make(chan struct{}, 1), nodes: map[string]*nodeProbe{}},
+	}
+}
+
+func (o *othersPart) wakeup() (<-chan struct{}, func()) { return o.probes.changed, nil }
+
+func (o *othersPart) update(c *changes) time.Time {
+	if c.joined && (c.ring || c.Nodes != nil) {
+		c.presence = o.updateMissing(c.Nodes != nil)
+	}
+	return time.Time{}
+}
+
+func (o *othersPart) addStatus(s *v1beta1.SpeakerStatus) {
+	s.Gossip, s.Unreachable = o.gossip, o.unreachable()
+	addProblems(s,
+		problem.UDPBlocked.Report(blockedUDP(o.node, o.addr.Port(), o.ring.UDPBlocked())),
+		problem.DetectionTooFast.Report(falselyLost(o.ring.FalselyLost())),
+	)
+}
+
+func (o *othersPart) stop() { o.probes.end() }
+
+// updateMissing updates which speakers are missing, and probes their nodes. It reports whether other members are
+// present than before.
+func (o *othersPart) updateMissing(nodesChanged bool) bool {
+	members := slices.SortedFunc(maps.Values(o.state.Members), func(x, y gossip.Member) int {
+		return strings.Compare(x.Node, y.Node)
+	})
 	same := func(x, y gossip.Member) bool { return x.Node == y.Node && x.Away == y.Away }
-	changed := !slices.EqualFunc(r.members, members, same)
-	if r.reporter == nil || !nodesChanged && !changed {
+	changed := !slices.EqualFunc(o.members, members, same)
+	if o.reporter == nil || !nodesChanged && !changed {
 		return false
 	}
-	r.members, r.gossip = members, gossipStatus(l.node, l.state.Nodes, members)
+	o.members, o.gossip = members, gossipStatus(o.node, o.state.Nodes, members)
 	targets := map[string]target{}
-	for _, name := range r.gossip.Missing {
-		n := l.state.Nodes[name]
-		if ip, ok := internalIP(n, v1beta1.FamilyOf(l.gossip.Addr())); ok {
-			targets[name] = target{netip.AddrPortFrom(ip, l.gossip.Port()), netip.AddrPortFrom(ip, cmp.Or(n.KubeletPort, defaultKubeletPort))}
+	for _, name := range o.gossip.Missing {
+		n := o.state.Nodes[name]
+		if ip, ok := internalIP(n, v1beta1.FamilyOf(o.addr.Addr())); ok {
+			targets[name] = target{
+				speaker: netip.AddrPortFrom(ip, o.addr.Port()),
+				kubelet: netip.AddrPortFrom(ip, cmp.Or(n.KubeletPort, defaultKubeletPort)),
+			}
 		}
 	}
-	r.probes.watch(targets)
+	o.probes.watch(targets)
 	return changed
 }
 
 // unreachable returns the nodes that do not answer. If this speaker sees no more than half of the nodes, it reports none, because it may be
 // cut off itself.
-func (o *others) unreachable() []v1beta1.UnreachableNode {
+func (o *othersPart) unreachable() []v1beta1.UnreachableNode {
 	if !o.gossip.Majority {
 		return nil
 	}
@@ -85,6 +120,24 @@ func gossipStatus(self string, nodes map[string]cluster.Node, members []gossip.M
 	slices.Sort(s.Missing)
 	s.Away, s.Missing = s.Away[:min(len(s.Away), mostListed)], s.Missing[:min(len(s.Missing), mostListed)]
 	return s
+}
+
+// blockedUDP says from which members no UDP packets arrive; "" if there are none.
+func blockedUDP(node string, port uint16, blocked []string) string {
+	if len(blocked) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("UDP port %d is blocked between node %s and these nodes, while TCP works, "+
+		"so speakers learn of changes seconds late: %s", port, node, strings.Join(blocked, ", "))
+}
+
+// falselyLost says which nodes were often declared dead while they were running; "" if there are none.
+func falselyLost(nodes []string) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	return "In the last hour, these nodes were declared dead several times, but answered again within seconds, " +
+		"so addresses moved needlessly: " + strings.Join(nodes, ", ")
 }
 
 const (

@@ -27,6 +27,7 @@ import (
 func TestReferencesStayInForce(t *testing.T) {
 	routers := &fakeBGP{}
 	l := speakingLoop(t, routers, false)
+	speaks := partOf[*bgpPart](l)
 	now := l.cluster.Take()
 	all, none := now.Config, &config.Config{}
 	node := func(annotations map[string]string) {
@@ -59,7 +60,7 @@ func TestReferencesStayInForce(t *testing.T) {
 		l.cluster.(*Given).Give(now)
 		l.step()
 		got := ""
-		for _, p := range l.bgp.peers {
+		for _, p := range l.published.peers {
 			if p.Name == "locked" {
 				got = fmt.Sprint(p.MyASN, " ", p.Password)
 			}
@@ -70,12 +71,12 @@ func TestReferencesStayInForce(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: the peer is %q, want %q", c.when, got, c.want)
 		}
-		l.bgp.sessions = nil
+		speaks.sessions = nil
 		for _, name := range routers.peers {
-			l.bgp.sessions = append(l.bgp.sessions, bgp.Session{Peer: name, State: bgp.Established})
+			speaks.sessions = append(speaks.sessions, bgp.Session{Peer: name, State: bgp.Established})
 		}
 		reasons := []string{}
-		for _, s := range l.bgp.status() {
+		for _, s := range speaks.status() {
 			if s.Peer == "locked" {
 				reasons = append(reasons, s.Reason)
 			}

@@ -12,13 +12,12 @@ type Pings interface {
 }
 
 // AnswerPings makes the loop answer pings of the addresses that this node serves. It must be called before Run.
-func (l *Loop) AnswerPings(p Pings) { l.pings.driver = p }
+func (l *Loop) AnswerPings(p Pings) { partOf[*pingPart](l).driver = p }
 
 // pingPart answers pings of the addresses through which clients reach pods.
 type pingPart struct {
-	*shared
-	driver     Pings // nil if none are answered
-	bgp        *bgpPart
+	basePart
+	driver     Pings    // nil if none are answered
 	interfaces []string // on which pings are answered
 	down       bool     // none are, because the service path is down
 }
@@ -28,10 +27,10 @@ func (p *pingPart) update(c *changes) time.Time {
 		return time.Time{}
 	}
 	var interfaces []string
-	for _, i := range p.links.interfaces {
+	for _, i := range p.published.links.interfaces {
 		interfaces = append(interfaces, i.Name)
 	}
-	for _, peer := range p.bgp.peers {
+	for _, peer := range p.published.peers {
 		if peer.Interface != "" && !slices.Contains(interfaces, peer.Interface) { // a link to a router may have no subnet
 			interfaces = append(interfaces, peer.Interface)
 		}

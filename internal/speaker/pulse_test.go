@@ -11,7 +11,10 @@ import (
 )
 
 // steps counts the steps of a loop.
-type steps struct{ atomic.Int32 }
+type steps struct {
+	basePart
+	atomic.Int32
+}
 
 func (s *steps) update(*changes) time.Time { s.Add(1); return time.Time{} }
 

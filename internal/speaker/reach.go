@@ -25,14 +25,12 @@ type Reach interface {
 }
 
 // TryAddresses makes the loop try addresses of other nodes, and report the results. It must be called before Run.
-func (l *Loop) TryAddresses(r Reach) { l.reach.driver = r }
+func (l *Loop) TryAddresses(r Reach) { partOf[*reachPart](l).driver = r }
 
 // reachPart selects which addresses this node tries. Each owner has witnesses, which try all of its addresses. Those that are announced by BGP
 // alone have no owner; the witnesses of each group of them send their packets to a router, which selects a node.
 type reachPart struct {
-	*shared
-	bgp    *bgpPart
-	report *reportPart
+	basePart
 	driver Reach // nil if nothing is tried
 	stale  bool  // the driver may have new reports
 
@@ -77,12 +75,14 @@ func (r *reachPart) updateRequest(nodes map[string]cluster.Node, now time.Time) 
 	return true
 }
 
-func (r *reachPart) changed() <-chan struct{} {
+func (r *reachPart) wakeup() (<-chan struct{}, func()) {
 	if r.driver == nil {
-		return nil
+		return nil, nil
 	}
-	return r.driver.Changed()
+	return r.driver.Changed(), func() { r.stale = true }
 }
+
+func (r *reachPart) addHealth(h *network.Health) { h.Reached = r.served }
 
 func (r *reachPart) update(c *changes) time.Time {
 	if r.driver == nil || !c.joined {
@@ -113,8 +113,8 @@ func (r *reachPart) update(c *changes) time.Time {
 		r.wish, r.stale = next, true
 		r.driver.Set(next, max(minAskPause, time.Duration(len(r.state.Members))*askShare))
 	}
-	if r.stale && r.report.reporter != nil {
-		r.report.reporter.SetAttempts(r.results())
+	if r.stale && r.reporter != nil {
+		r.reporter.SetAttempts(r.results())
 	}
 	r.stale = false
 	return r.request.until

@@ -89,7 +89,7 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		if got, want := driver.tries(), strings.Join([]string{"dns:0" + n2, "internal:0" + n2, "open:80" + n2, "web:80" + n2}, ", "); got != want {
 			t.Errorf("n1 tries %s, want %s", got, want)
 		}
-		for _, a := range w.loop.reach.results() {
+		for _, a := range partOf[*reachPart](w.loop).results() {
 			if a.Subnet != "192.0.2.0/24" || a.Router != "" {
 				t.Errorf("n1 reports another way: %+v", a)
 			}
@@ -131,7 +131,8 @@ func TestAddressIsTriedOnlyWhereItIsAnnounced(t *testing.T) {
 				t.Errorf("it is announced on %s, and n1 tries %q, want %q", c.announced, got, c.want)
 			}
 		}
-		why := w.loop.reach.whySkipped(reach.Key{Service: key("web"), Addr: netip.MustParseAddr("192.0.2.100")})
+		witness := partOf[*reachPart](w.loop)
+		why := witness.whySkipped(reach.Key{Service: key("web"), Addr: netip.MustParseAddr("192.0.2.100")})
 		if why != v1beta1.AttemptOtherNetwork {
 			t.Errorf("the reason is %q", why)
 		}
@@ -146,7 +147,7 @@ func TestNodeThatHasJustStartedTakesPartOnceAnotherReachesServicesThroughIt(t *t
 	}
 	starts := func(t *testing.T, services ...string) *world {
 		w := newWorldWith(t, func(l *Loop) {
-			l.diagnosis.servicePath = func() kubeproxy.Health { return kubeproxy.Healthy }
+			l.servicePath = func() kubeproxy.Health { return kubeproxy.Healthy }
 			l.StartCarefully()
 			for _, name := range services {
 				l.state.SetService(key(name), anywhere("192.0.2.100"))

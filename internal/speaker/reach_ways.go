@@ -38,7 +38,7 @@ func (r *reachPart) updatePaths() (changed bool) {
 			continue
 		}
 		for _, theirs := range m.Health.Interfaces {
-			own := theirs.SameLink(r.links.interfaces)
+			own := theirs.SameLink(r.published.links.interfaces)
 			if own == nil || theirs.MAC == (network.MAC{}) {
 				continue
 			}
@@ -114,8 +114,8 @@ func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.At
 	if len(routed) == 0 {
 		return w, v1beta1.AttemptNotAnnounced
 	}
-	for _, own := range r.links.interfaces {
-		for _, session := range r.bgp.established() {
+	for _, own := range r.published.links.interfaces {
+		for _, session := range r.published.sessions {
 			onLink := session.Address.Is4() == addr.Is4() && subnetWith(own, session.Address).IsValid()
 			if onLink && own.Address(addr.Is4()).IsValid() {
 				w = way{attemptOn(own, addr), routed, r.mayWitness(addr)}

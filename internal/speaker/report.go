@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"heraldlb.io/herald/internal/text"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/bgp"
 )
 
 // Reporter writes this speaker's status to the API; *kube.Reporter is one.
@@ -20,82 +22,49 @@ type Reporter interface {
 	SetAttempts([]v1beta1.Attempt)
 }
 
-// reportPart reports on all other parts of the loop: the speaker's status, and the announcements of this node.
-type reportPart struct {
-	loop     *Loop
-	reporter Reporter // nil if nothing is reported
-	version  string   // of the speaker
+// ReportTo makes the loop report its status and announcements. It must be called before Run.
+func (l *Loop) ReportTo(r Reporter, version string) { l.reporter, l.version = r, version }
+
+// announcementsPart reports the announcements of this node.
+type announcementsPart struct {
+	basePart
 	reported map[netip.Addr]struct{}
 	// unannounced are those of them that no node announces.
 	unannounced map[netip.Addr]struct{}
-
-	others
-	kernelFacts
 }
 
-func newReport(l *Loop, answers func(time.Duration, ...netip.AddrPort) bool) *reportPart {
-	return &reportPart{
-		loop: l, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{},
-		kernelFacts: newKernelFacts(),
-		others: others{
-			probes: nodeProbes{answers: answers, changed: make(chan struct{}, 1), nodes: map[string]*nodeProbe{}},
-		},
+func newAnnouncements(base basePart) *announcementsPart {
+	return &announcementsPart{
+		basePart: base, reported: map[netip.Addr]struct{}{}, unannounced: map[netip.Addr]struct{}{},
 	}
 }
 
-// ReportTo makes the loop report its status and announcements. It must be called before Run.
-func (l *Loop) ReportTo(r Reporter, version string) { l.report.reporter, l.report.version = r, version }
-
-func (r *reportPart) update(c *changes) time.Time {
-	if !c.joined { // the announcements that this node's former speaker reported stay valid
-		r.updateStatus()
+func (r *announcementsPart) update(c *changes) time.Time {
+	// Until the ring is joined, the announcements that this node's former speaker reported stay valid.
+	if r.reporter == nil || !c.joined {
 		return time.Time{}
 	}
-	if c.links || len(c.Services) > 0 {
-		r.updateKernelAddresses()
+	if c.presence {
+		maps.Copy(c.announced, r.unannounced) // another member may report them now, see first
 	}
-	if c.now.Sub(r.checked) >= r.dropsInterval() {
-		r.checked = c.now
-		r.updateDrops()
-	}
-	if c.ring || c.Nodes != nil {
-		if r.updateOthers(c.Nodes != nil) {
-			maps.Copy(c.announced, r.unannounced) // another member may report them now, see first
-		}
-	}
-	r.updateStatus()
 	r.updateAnnouncements(c.announced)
-	return r.checked.Add(r.dropsInterval())
-}
-
-func (r *reportPart) updateStatus() {
-	if r.reporter == nil {
-		return
-	}
-	if n, known := r.loop.state.Nodes[r.loop.node]; known {
-		r.reporter.SetStatus(n.UID, r.status())
-	} else {
-		r.reporter.SetStatus("", v1beta1.SpeakerStatus{})
-	}
+	return time.Time{}
 }
 
 // updateAnnouncements passes on what this node announces for the changed addresses.
-func (r *reportPart) updateAnnouncements(addrs map[netip.Addr]struct{}) {
-	if r.reporter == nil {
-		return
-	}
+func (r *announcementsPart) updateAnnouncements(addrs map[netip.Addr]struct{}) {
 	changed := map[netip.Addr][]v1beta1.Announcement{}
 	families := map[string][]v1beta1.IPFamily{}
-	for peer, session := range r.loop.bgp.established() {
+	for peer, session := range r.published.sessions {
 		families[peer] = session.Families
 	}
 	for addr := range addrs {
-		now := r.loop.announcements(addr, r.loop.layer2.conflicts, families)
+		now := r.announcements(addr, r.published.conflicts, families)
 		for i := range now {
-			r.loop.diagnosis.explain(&now[i])
+			r.explain(&now[i])
 			now[i].Message = cut(now[i].Message)
 		}
-		if r.loop.observes {
+		if r.observes {
 			now = observed(now)
 		}
 		if _, before := r.reported[addr]; len(now) == 0 && !before {
@@ -115,6 +84,20 @@ func (r *reportPart) updateAnnouncements(addrs map[netip.Addr]struct{}) {
 	r.reporter.SetAnnouncements(changed)
 }
 
+// explain adds to the report on an owned address why other nodes do not reach it, if this is known.
+func (r *announcementsPart) explain(a *v1beta1.Announcement) {
+	causes, known := r.published.causes[types.NamespacedName{Namespace: a.Namespace, Name: a.Name}]
+	if !known || a.Role != v1beta1.RoleOwner || a.Reason != "" {
+		return
+	}
+	if a.Message = causes.v4; strings.Contains(a.Address, ":") {
+		a.Message = causes.v6
+	}
+	if a.Message != "" {
+		a.Reason = v1beta1.ReasonNotServing
+	}
+}
+
 // observed returns the announcements of a speaker that only observes: it would be the owner. There are no stand-ins.
 func observed(all []v1beta1.Announcement) (out []v1beta1.Announcement) {
 	for _, a := range all {
@@ -129,9 +112,9 @@ func observed(all []v1beta1.Announcement) (out []v1beta1.Announcement) {
 	return out
 }
 
-// withdraw reports that this node no longer announces anything.
-func (r *reportPart) withdraw() {
-	if r.reporter == nil {
+// leave reports that this node no longer announces anything. A node whose speaker only restarts keeps its addresses.
+func (r *announcementsPart) leave(d bgp.Departure) {
+	if r.reporter == nil || d == bgp.Restart {
 		return
 	}
 	changed := map[netip.Addr][]v1beta1.Announcement{}

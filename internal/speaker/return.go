@@ -40,17 +40,17 @@ func (s *shared) entries() (names []string) {
 }
 
 // returnFault returns why answers follow the routes of this node although it has several ways.
-func (r *reportPart) returnFault() steering.Fault {
-	status := r.loop.steering.status()
+func (s *steeringPart) returnFault() steering.Fault {
+	status := s.status()
 	works := status.Phase != steering.Silent && len(status.Returned.Interfaces) > 0
 	switch {
 	case status.Returned.Fault.Exists():
 		return status.Returned.Fault
-	case works || len(r.ways) < 2:
+	case works || len(s.published.ways) < 2:
 		return steering.Fault{}
 	case status.Returned.Off && status.Phase != steering.Refusing:
 		message := fmt.Sprintf("the return path is off: requests arrive on %s, and the default route uses %s",
-			strings.Join(r.loop.entries(), ", "), cmp.Or(strings.Join(r.exits, ", "), "no interface"))
+			strings.Join(s.entries(), ", "), cmp.Or(strings.Join(s.published.exits, ", "), "no interface"))
 		return steering.Fault{Reason: v1beta1.ReasonDisabled, Message: message}
 	case status.Fault.Reason == v1beta1.ReasonDisabled: // only steering is off
 		return steering.Fault{}
@@ -59,11 +59,11 @@ func (r *reportPart) returnFault() steering.Fault {
 }
 
 // returnStatus returns by which way answers leave; nil if there is only one.
-func (r *reportPart) returnStatus() *v1beta1.ReturnPathStatus {
-	if fault := r.returnFault(); fault.Exists() {
+func (s *steeringPart) returnStatus() *v1beta1.ReturnPathStatus {
+	if fault := s.returnFault(); fault.Exists() {
 		return &v1beta1.ReturnPathStatus{Problem: cut("the node has several networks, but " + fault.Message)}
 	}
-	if interfaces := r.loop.steering.status().Returned.Interfaces; len(interfaces) > 0 {
+	if interfaces := s.status().Returned.Interfaces; len(interfaces) > 0 {
 		return &v1beta1.ReturnPathStatus{Interfaces: interfaces[:min(len(interfaces), mostInterfaces)]}
 	}
 	return nil

@@ -11,7 +11,9 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kube"
+	"heraldlb.io/herald/internal/problem"
 )
 
 // The reasons of the events on a BGPPeer.
@@ -19,14 +21,6 @@ const (
 	eventSessionEstablished = "SessionEstablished"
 	eventSessionDown        = "SessionDown"
 )
-
-// changed returns the driver's channel for changes of sessions; nil without BGP.
-func (b *bgpPart) changed() <-chan struct{} {
-	if b.driver == nil {
-		return nil
-	}
-	return b.driver.Changed()
-}
 
 // established returns the established sessions by peer. If this speaker only observes, it returns all sessions that there would be.
 func (b *bgpPart) established() map[string]bgp.Session {
@@ -39,16 +33,22 @@ func (b *bgpPart) established() map[string]bgp.Session {
 	return out
 }
 
-// unheard reports whether this node has BGP peers, but no session.
-func (b *bgpPart) unheard() bool {
-	return len(b.sessions)+len(b.waiting) > 0 && len(b.established()) == 0
+// addHealth reports whether this node has BGP peers, but no session.
+func (b *bgpPart) addHealth(h *gossip.Health) {
+	h.Unheard = len(b.sessions)+len(b.waiting) > 0 && len(b.published.sessions) == 0
+}
+
+func (b *bgpPart) addStatus(s *v1beta1.SpeakerStatus) {
+	s.Sessions = b.status()
+	addProblems(s, problem.PrefixLimitNear.Report(crowdedSessions(b.published.sessions)))
 }
 
 // updateSessions reads the sessions, and records an event for each that was established or ended.
 func (b *bgpPart) updateSessions() {
-	before := b.established()
+	before := b.published.sessions
 	b.sessions, b.stale = b.driver.Sessions(), false
 	now := b.established()
+	b.published.sessions = now
 	if !maps.EqualFunc(before, now, func(x, y bgp.Session) bool { return slices.Equal(x.Families, y.Families) }) {
 		b.routes.SessionsChanged()
 	}
@@ -110,4 +110,20 @@ func (b *bgpPart) status() (out []v1beta1.BGPSession) {
 	out = slices.AppendSeq(out, maps.Values(lacks))
 	slices.SortFunc(out, func(x, y v1beta1.BGPSession) int { return strings.Compare(x.Peer, y.Peer) })
 	return out
+}
+
+// crowdedSessions says which routers send almost as many prefixes as allowed; "" if there are none.
+func crowdedSessions(sessions map[string]bgp.Session) string {
+	var crowded []string
+	for _, name := range slices.Sorted(maps.Keys(sessions)) {
+		if s := sessions[name]; s.Crowded() {
+			crowded = append(crowded, fmt.Sprintf("%s (limit %d)", name, s.PrefixLimit))
+		}
+	}
+	if len(crowded) == 0 {
+		return ""
+	}
+	return "Routers send many prefixes, which Herald does not use. " +
+		"Above the limit their session is closed for a minute: filter the routes that they send to the nodes. " +
+		"BGPPeers: " + strings.Join(crowded, ", ")
 }

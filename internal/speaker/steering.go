@@ -1,7 +1,6 @@
 package speaker
 
 import (
-	"net/netip"
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -20,49 +19,31 @@ type Steering interface {
 	Changed() <-chan struct{} // for Status
 }
 
-// steeringPatience is how long a speaker that starts announces nothing by BGP because its node does not steer yet.
-const steeringPatience = 5 * time.Second
-
 // steeringPart distributes connections to the nodes that serve them.
 type steeringPart struct {
-	*shared
+	basePart
 	driver   Steering  // nil if there is none
 	wake     time.Time // when to update the table although nothing happens; zero for never
 	egress   []serving.Egress
-	served   map[netip.Addr]bool // see steering.Table
-	relays   bool                // this node may have to pass on answers to pods of other nodes
-	returned bool                // answers have left by the way of their requests since this speaker was started
-	steers   bool                // the kernel has steered connections since this speaker was started
-	holdBack time.Time           // until when this node announces nothing by BGP; zero if it may, see updateHold
-	ends     func() bool         // see SteerUntil; nil for never
-	ended    bool                // the rules are about to be removed
+	relays   bool // this node may have to pass on answers to pods of other nodes
+	returned bool // answers have left by the way of their requests since this speaker was started
 }
 
 // SteerBy makes the loop steer connections to the nodes that serve them. It must be called right before Run.
 func (l *Loop) SteerBy(driver Steering) {
-	l.steering.driver, l.steering.wake = driver, time.Now()
-	l.steering.holdBack = l.steering.wake.Add(steeringPatience)
+	s := partOf[*steeringPart](l)
+	s.driver, s.wake = driver, time.Now()
+	l.holdBack = s.wake.Add(steeringPatience)
 }
 
-// SteerUntil sets how a loop that stops finds out whether the rules are removed after it. It must be called before Run.
-func (l *Loop) SteerUntil(ends func() bool) { l.steering.ends = ends }
-
-// reportEndOfSteering tells the other nodes if the rules are about to be removed. Otherwise, they would go on to send packets to
-// this node, and it would reset the connections that it does not know.
-func (l *Loop) reportEndOfSteering() {
-	if l.steering.ends != nil && l.steering.ends() {
-		l.steering.ended = true
-		l.setHealth(l.health)
-		time.Sleep(steering.Settling) // until they have changed their rules
-	}
-}
-
-func (s *steeringPart) changed() <-chan struct{} {
+func (s *steeringPart) wakeup() (<-chan struct{}, func()) {
 	if s.driver == nil {
-		return nil
+		return nil, nil
 	}
-	return s.driver.Changed()
+	return s.driver.Changed(), nil
 }
+
+func (s *steeringPart) read(*changes) { s.published.steering = s.status() }
 
 // status returns what the container does.
 func (s *steeringPart) status() steering.Status {
@@ -76,21 +57,6 @@ func (s *steeringPart) status() steering.Status {
 // hasLostReturnPath reports whether answers follow the routes, and did not before.
 func (s *steeringPart) hasLostReturnPath() bool {
 	return s.returned && s.status().Returned.Fault.Exists()
-}
-
-// updateHold updates until when this node announces nothing by BGP. Routers send a new node packets of connections that other nodes serve. It
-// would reset these connections if it did not know all other nodes yet. A node that serves Services and cannot steer has nothing to wait for.
-func (s *steeringPart) updateHold(now time.Time, joined, proven bool) {
-	status := s.status()
-	if !s.steers && joined && status.Steers() {
-		s.steers = true
-		if knows := now.Add(steering.Settling); knows.Before(s.holdBack) {
-			s.holdBack = knows
-		}
-	}
-	if !s.holdBack.IsZero() && (!now.Before(s.holdBack) || proven && status.SteeringFault().Exists()) {
-		s.holdBack = time.Time{}
-	}
 }
 
 // update updates the steering table if something changed or its time has come.
@@ -113,28 +79,49 @@ func (s *steeringPart) update(c *changes) time.Time {
 	}
 	if due || c.steering || c.ring || c.moved || c.Nodes != nil || c.Config != nil || len(c.Services) > 0 {
 		t, wake := s.serving.Update(c.now)
-		s.wake, s.served = wake, t.Served
+		s.wake, s.published.served = wake, t.Served
 		t.Egress, s.egress = s.serving.Egress(t.Links, c.now)
 		s.relays = len(t.Egress.Addresses) > 0
 		t.Return = s.returnPath(t.Addresses)
 		t.Neighbors = s.serving.Neighbors(t.Links, t.Return.Interfaces)
 		s.driver.Steer(t)
 	}
+	s.published.steering = s.status()
 	return s.wake
 }
 
-// describe adds to this node's health what other nodes have to know for steering.
-func (s *steeringPart) describe(h *network.Health) {
+func (s *steeringPart) renewHealth(h *network.Health) {
+	h.ServicePathDown = h.ServicePathDown || s.status().Flushed
+}
+
+// addHealth adds what other nodes have to know for steering.
+func (s *steeringPart) addHealth(h *network.Health) {
 	if s.driver == nil {
 		return
 	}
 	status := s.status()
 	h.Ports, h.Lingering, h.Outdated = s.serving.SourcePorts(), status.AlsoHeld(), status.Outdated
-	h.Steers = status.Steers() && !s.ended
-	h.Echoes = status.Phase == steering.Following && status.Verdict.Echoes && !s.ended
+	h.Steers = status.Steers() && !s.rulesEnd
+	h.Echoes = status.Phase == steering.Following && status.Verdict.Echoes && !s.rulesEnd
 	h.SteppedBack, h.NoReturnPath = status.Verdict.Fault.Exists(), status.Returned.Off
+	h.Impaired = s.impaired()
 	h.Rules = network.NoRules
-	if status.Verdict.Works && !s.ended { // the rules stay in the kernel while the container restarts or hangs
+	if status.Verdict.Works && !s.rulesEnd { // the rules stay in the kernel while the container restarts or hangs
 		h.Rules = network.AnsweringRules
 	}
+}
+
+// impaired returns the families for which other nodes are to get the new connections. What the kernel drops counts only
+// while this node steers. Otherwise, a move would break the connections that still work.
+func (s *steeringPart) impaired() (f network.Families) {
+	status := s.status()
+	returns := len(s.published.ways) > 1 && !status.Returned.Off && !status.Returned.Fault.Exists()
+	needsRules := s.relays || returns
+	switch {
+	case status.Outdated && needsRules || s.hasLostReturnPath():
+		return network.Families{IPv4: true, IPv6: true}
+	case status.Verdict.Works:
+		return s.published.dropped
+	}
+	return f
 }

@@ -67,11 +67,12 @@ func TestRoutesWaitUntilTheNodeSteers(t *testing.T) {
 		}
 		if comes {
 			l.started, s.status = true, steers
-			if l.step(); len(routers.peers) > 0 || l.steering.holdBack.After(time.Now().Add(steering.Settling)) {
-				t.Errorf("%v receive routes before the node knows all others, which it does at %v", routers.peers, l.steering.holdBack)
+			if l.step(); len(routers.peers) > 0 || l.holdBack.After(time.Now().Add(steering.Settling)) {
+				t.Errorf("%v receive routes before the node knows all others, which it does at %v",
+					routers.peers, l.holdBack)
 			}
 		}
-		l.steering.holdBack = time.Now() // it has waited long enough
+		l.holdBack = time.Now() // it has waited long enough
 		if l.step(); len(routers.peers) == 0 {
 			t.Errorf("the node steers: %t, and no router receives routes", comes)
 		}
@@ -97,7 +98,7 @@ func TestRollingUpdateWaitsForRoutes(t *testing.T) {
 		if l.step(); (l.Ready() != nil) != c.waits || (len(routers.peers) == 0) != c.waits {
 			t.Errorf("%s: %v receive routes, and the speaker is not ready because of: %v", c.story, routers.peers, l.Ready())
 		}
-		l.steering.holdBack = time.Now()
+		l.holdBack = time.Now()
 		if l.step(); l.Ready() != nil {
 			t.Errorf("%s: after the wait, %v", c.story, l.Ready())
 		}
@@ -170,8 +171,8 @@ func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
 		for _, container.status = range c.statuses {
 			l.step()
 		}
-		l.state.Config.BGPAdvertisements[0].AllNodes, l.report.ways = c.allNodes, c.ways
-		status, h := l.report.status(), l.completed(network.Health{})
+		l.state.Config.BGPAdvertisements[0].AllNodes, l.published.ways = c.allNodes, c.ways
+		status, h := l.status(), l.completed(network.Health{})
 		var conditions []string
 		for _, kind := range []string{v1beta1.SpeakerNotSteering, v1beta1.SpeakerReturnPathLost} {
 			if found := meta.FindStatusCondition(status.Conditions, kind); found != nil {
@@ -225,8 +226,8 @@ func TestNodeReportsWhetherEgressWorks(t *testing.T) {
 	} {
 		l := speakingLoop(t, &fakeBGP{}, false)
 		l.SteerBy(&fakeSteering{status: c.status})
-		l.steering.egress = c.egress
-		got := l.report.features().Egress
+		partOf[*steeringPart](l).egress = c.egress
+		got := partOf[*steeringPart](l).features().Egress
 		if got.State != c.state || got.Reason != c.reason {
 			t.Errorf("%s: egress is %+v, want %s with the reason %q", c.story, got, c.state, c.reason)
 		}
@@ -261,8 +262,8 @@ func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 		if c.driver != nil {
 			l.SteerBy(c.driver)
 		}
-		l.report.ways = c.ways
-		if got := l.report.status().ReturnPath; !reflect.DeepEqual(got, c.want) {
+		l.published.ways = c.ways
+		if got := l.status().ReturnPath; !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: it reports %+v, want %+v", c.name, got, c.want)
 		}
 	}
@@ -272,19 +273,19 @@ func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 func TestWaysAreThoseOfRequestsAndOfTheDefaultRoute(t *testing.T) {
 	l := speakingLoop(t, &fakeBGP{}, false)
 	l.step()
-	l.report.uplinks = func(v4 bool) []string { return map[bool][]string{true: {"eth0"}}[v4] }
+	partOf[*kernelPart](l).uplinks = func(v4 bool) []string { return map[bool][]string{true: {"eth0"}}[v4] }
 	l.state.Links = []network.Interface{{Name: "cni0", Subnets: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}},
 		{Name: "eth1", Subnets: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}}}
-	if l.report.updateRoutes(); !slices.Equal(l.report.ways, []string{"eth0", "eth1"}) {
-		t.Errorf("the ways are %v, want eth0 and eth1", l.report.ways)
+	if partOf[*kernelPart](l).updateRoutes(); !slices.Equal(l.published.ways, []string{"eth0", "eth1"}) {
+		t.Errorf("the ways are %v, want eth0 and eth1", l.published.ways)
 	}
 	l.SteerBy(&fakeSteering{status: returning(steers, steering.Returned{Off: true})})
 	const message = "the return path is off: requests arrive on eth1, and the default route uses eth0"
 	want := v1beta1.Feature{State: v1beta1.FeatureOff, Reason: v1beta1.ReasonDisabled, Message: message}
-	if got := l.report.features().ReturnPath; got != want {
+	if got := partOf[*steeringPart](l).features().ReturnPath; got != want {
 		t.Errorf("the return path is %+v, want %+v", got, want)
 	}
-	if c := meta.FindStatusCondition(l.report.conditions(), v1beta1.SpeakerReturnPathLost); c != nil {
+	if c := meta.FindStatusCondition(l.status().Conditions, v1beta1.SpeakerReturnPathLost); c != nil {
 		t.Errorf("a return path that is off causes the condition %+v", c)
 	}
 }
@@ -292,7 +293,7 @@ func TestWaysAreThoseOfRequestsAndOfTheDefaultRoute(t *testing.T) {
 func TestFullSourcePortsAreReported(t *testing.T) {
 	l := speakingLoop(t, &fakeBGP{}, false)
 	l.SteerBy(&fakeSteering{status: with(steers, func(s *steering.Status) { s.PortsFull = "198.51.100.1:443" })})
-	c := meta.FindStatusCondition(l.report.conditions(), v1beta1.SpeakerEgressPortsFull)
+	c := meta.FindStatusCondition(l.status().Conditions, v1beta1.SpeakerEgressPortsFull)
 	if c == nil || !strings.Contains(c.Message, "198.51.100.1:443") {
 		t.Errorf("the condition is %+v", c)
 	}
@@ -314,8 +315,9 @@ func TestPodsCountWhenTheKernelHasTheirRules(t *testing.T) {
 	} {
 		l := speakingLoop(t, &fakeBGP{}, false)
 		l.SteerBy(&fakeSteering{status: with(steers, func(s *steering.Status) { s.Exits = c.written })})
-		l.steering.egress = []serving.Egress{{Pods: planned}}
-		if got := l.steering.egressStatus()[0]; got.Pods != c.pods || (got.Problem == "") != (c.pods == 2) {
+		partOf[*steeringPart](l).egress = []serving.Egress{{Pods: planned}}
+		got := partOf[*steeringPart](l).egressStatus()[0]
+		if got.Pods != c.pods || (got.Problem == "") != (c.pods == 2) {
 			t.Errorf("%s: the node reports %+v, want %d pods, and a problem unless these are all", c.story, got, c.pods)
 		}
 	}
@@ -325,9 +327,11 @@ func TestPodsCountWhenTheKernelHasTheirRules(t *testing.T) {
 func TestNodeReportsWhatHappensToConnectionsThatItDoesNotTranslate(t *testing.T) {
 	l := speakingLoop(t, &fakeBGP{}, false)
 	l.SteerBy(&fakeSteering{status: silent})
-	l.steering.egress = []serving.Egress{{Pods: exits("192.0.2.100", 1)}, {Pods: exits("192.0.2.100", 1), Required: true}}
+	partOf[*steeringPart](l).egress = []serving.Egress{
+		{Pods: exits("192.0.2.100", 1)}, {Pods: exits("192.0.2.100", 1), Required: true},
+	}
 	for i, want := range []string{"so they have the address of the node: so it is", "so new ones are dropped if the pod has used the address before"} {
-		if got := l.steering.egressStatus()[i]; got.Pods != 0 || !strings.Contains(got.Problem, want) {
+		if got := partOf[*steeringPart](l).egressStatus()[i]; got.Pods != 0 || !strings.Contains(got.Problem, want) {
 			t.Errorf("%+v, want %q", got, want)
 		}
 	}
