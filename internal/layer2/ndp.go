@@ -142,20 +142,9 @@ func appendNDP(b []byte, toMAC, source MAC, from, to netip.Addr, kind byte, flag
 		b = append(b, linkAddr[:]...)
 	}
 	body := b[header+ipv6HeaderLen:]
-	binary.BigEndian.PutUint16(body[2:], checksum(b[header+8:], uint32(length)+icmpv6))
+	// The addresses, the length and the protocol are the pseudo-header (RFC 4443, section 2.3).
+	binary.BigEndian.PutUint16(body[2:], sockets.Checksum(b[header+8:], []byte{0, byte(length), 0, icmpv6}))
 	return b
-}
-
-// checksum computes the checksum of ICMPv6 (RFC 4443, section 2.3). b holds the IPv6 addresses followed by the message;
-// its length is even. sum is the sum of the rest of the pseudo-header.
-func checksum(b []byte, sum uint32) uint16 {
-	for i := 0; i < len(b); i += 2 {
-		sum += uint32(binary.BigEndian.Uint16(b[i:]))
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
 }
 
 // solicitedNode returns the solicited-node group of addr (RFC 4291, section 2.7.1).

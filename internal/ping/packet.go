@@ -49,8 +49,7 @@ func (f *family) program(c *sockets.AddressFilter) []bpf.Instruction {
 	return c.Program(slices.Concat(
 		[]bpf.Instruction{bpf.LoadAbsolute{Off: f.protocol, Size: 1}}, sockets.Require(f.icmp),
 		[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtType}}, sockets.Require(unix.PACKET_HOST),
-		// Packets of a VLAN arrive again on the interface of the VLAN.
-		[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtVLANTag}, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: 0xfff}}, sockets.Require(0),
+		sockets.Untagged(),
 		[]bpf.Instruction{bpf.LoadAbsolute{Off: uint32(f.headerLen), Size: 2}}, sockets.Require(uint32(f.request)),
 	), []uint32{uint32(f.headerLen - 4)}, maxPacket)
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/sockets"
 )
 
 const (
@@ -45,7 +46,7 @@ func (s segment) appendFrame(b []byte, source, target network.MAC) []byte {
 		b = binary.BigEndian.AppendUint16(b, uint16(ipv4Len+length))
 		b = append(b, 0, 0, 0x40, 0, ttl, unix.IPPROTO_TCP, 0, 0) // don't fragment
 		b = append(append(b, from...), to...)
-		binary.BigEndian.PutUint16(b[at+10:], checksum(0, b[at:]))
+		binary.BigEndian.PutUint16(b[at+10:], sockets.Checksum(b[at:]))
 	} else {
 		b = binary.BigEndian.AppendUint16(b, unix.ETH_P_IPV6)
 		b = append(b, 6<<4, 0, 0, 0)
@@ -62,8 +63,8 @@ func (s segment) appendFrame(b []byte, source, target network.MAC) []byte {
 	if s.flags&flagSYN != 0 {
 		b = append(b, 2, 4, 1220>>8, 1220&0xff) // fits into any path
 	}
-	pseudo := sum(sum(sum(0, from), to), []byte{0, unix.IPPROTO_TCP, 0, byte(length)})
-	binary.BigEndian.PutUint16(b[at+16:], checksum(pseudo, b[at:]))
+	pseudo := []byte{0, unix.IPPROTO_TCP, 0, byte(length)} // with the addresses
+	binary.BigEndian.PutUint16(b[at+16:], sockets.Checksum(from, to, pseudo, b[at:]))
 	return b
 }
 
@@ -97,19 +98,3 @@ func parse(frame []byte) (s segment, ok bool) {
 
 // sender returns the source of an Ethernet frame.
 func sender(frame []byte) network.MAC { return network.MAC(frame[6:]) }
-
-// sum adds 16-bit words for the Internet checksum (RFC 1071). The length of b is even.
-func sum(start uint32, b []byte) uint32 {
-	for ; len(b) > 1; b = b[2:] {
-		start += uint32(binary.BigEndian.Uint16(b))
-	}
-	return start
-}
-
-func checksum(start uint32, b []byte) uint16 {
-	s := sum(start, b)
-	for s > 0xffff {
-		s = s>>16 + s&0xffff
-	}
-	return ^uint16(s)
-}

@@ -143,3 +143,10 @@ func Require(values ...uint32) []bpf.Instruction {
 	}
 	return append(out, bpf.RetConstant{Val: 0})
 }
+
+// Untagged returns instructions that drop the packets of VLANs. They arrive again on the interface of their VLAN.
+func Untagged() []bpf.Instruction {
+	const id = 0xfff // the rest of a tag is the priority
+	load := []bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtVLANTag}, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: id}}
+	return append(load, Require(0)...)
+}
