@@ -20,6 +20,7 @@ import (
 type Responder struct {
 	logger   log.Logger
 	requests *prometheus.CounterVec
+	except   func(netip.Addr) bool // nil for no address
 
 	mu        sync.Mutex
 	addrs     map[*family]*sockets.AddressFilter
@@ -53,6 +54,10 @@ func New(logger log.Logger, reg prometheus.Registerer) *Responder {
 	}
 	return r
 }
+
+// Except sets a function that reports whether pings of an address are ignored at the moment. It is called for each ping.
+// Except must be called before Set.
+func (r *Responder) Except(ignored func(netip.Addr) bool) { r.except = ignored }
 
 // Set replaces the interfaces on which pings are answered, and the addresses.
 func (r *Responder) Set(interfaces []string, addrs map[netip.Addr]struct{}) {
@@ -100,7 +105,7 @@ func (r *Responder) Close() {
 // accept parses a packet, and reports whether it is a request to answer now.
 func (r *Responder) accept(b []byte, p *limiter) (q request, ok bool) {
 	q, ok = parse(b)
-	if !ok || !r.isNewRequest(q) {
+	if !ok || !r.isNewRequest(q) || r.except != nil && r.except(q.to()) {
 		return q, false
 	}
 	from := q.from()

@@ -4,10 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/go-kit/log"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/net/icmp"
 	netipv4 "golang.org/x/net/ipv4"
@@ -219,6 +223,23 @@ func TestDocumentedRuleSuppressesTheKernelsErrors(t *testing.T) {
 					t.Errorf("beside the reply of %s, there is an error: %+v", a, h)
 				}
 			}
+		}
+	}
+}
+
+func TestAddressCanBeIgnoredForAMoment(t *testing.T) {
+	n := neighbor(t)
+	var ignored atomic.Bool
+	r := New(log.NewNopLogger(), prometheus.NewRegistry())
+	t.Cleanup(r.Close)
+	r.Except(func(a netip.Addr) bool { return ignored.Load() && a.String() == near4 })
+	r.Set([]string{"lan0"}, parsed(near4, fences[near4]))
+	listens(t, r, "lan0", true)
+	p := n.pinger()
+	for _, want := range []int{1, 0, 1} {
+		ignored.Store(want == 0)
+		if got := p.replies(near4, func() int { return p.ask(near4, 0) }); got != want {
+			t.Errorf("a ping has %d replies, want %d", got, want)
 		}
 	}
 }
