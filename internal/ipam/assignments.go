@@ -215,7 +215,7 @@ func (a *assignments) removeHolder(t *allocation, h *holder) {
 func (a *assignments) forgetLease(t *allocation, h *holder, withdrawn bool) {
 	f := t.family()
 	if h.leases[f] == nil || h.leases[f] == t {
-		a.memory.remember(lastKey{h.key, f}, lastAddress{t.addr, t.pool.Name, withdrawn})
+		a.memory.remember(lastKey{h.key, f}, lastAddress{addr: t.addr, pool: t.pool.Name, withdrawn: withdrawn})
 	}
 	if h.leases[f] == t {
 		h.leases[f], h.mustMove[f] = nil, false

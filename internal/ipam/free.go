@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"iter"
 	"net/netip"
+	"slices"
 
 	"github.com/google/btree"
 	"k8s.io/apimachinery/pkg/types"
+
+	"heraldlb.io/herald/internal/service"
 )
 
 // stock contains the free addresses of a pool in one family. New addresses are assigned first, then released ones, in the order
@@ -92,6 +95,8 @@ type lastAddress struct {
 	// withdrawn means that the Service lost the address together with its pool. It gets the address back as soon as a pool
 	// contains it.
 	withdrawn bool
+	// restored means that the Service had the address before it was restored from a backup. Anybody can claim that.
+	restored bool
 }
 
 // previous returns the previous address of a Service, or the zero value.
@@ -107,6 +112,23 @@ func (m *memory) remember(k lastKey, last lastAddress) {
 		m.last, m.older = map[lastKey]lastAddress{}, m.last
 	}
 	m.last[k] = last
+}
+
+// restore remembers the addresses that a Service had before it was restored from a backup: the first of each family.
+func (m *memory) restore(key types.NamespacedName, all []service.Held) {
+	for _, h := range slices.Backward(all) {
+		m.remember(lastKey{key, familyOfAddr(h.Addr)}, lastAddress{addr: h.Addr, pool: h.Pool, restored: true})
+	}
+}
+
+// restored returns those of them that the Service has not got back yet.
+func (m *memory) restored(key types.NamespacedName) (addrs []netip.Addr) {
+	for f := range families {
+		if last := m.previous(lastKey{key, f}); last.restored {
+			addrs = append(addrs, last.addr)
+		}
+	}
+	return addrs
 }
 
 func (m *memory) forget(k lastKey) {

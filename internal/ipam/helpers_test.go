@@ -129,7 +129,8 @@ func key(s string) types.NamespacedName {
 //	shop/cart 46 pool=lan address=192.0.2.7 key=k ports=80,53/UDP selector=app=cart local with=web labels=tier=front
 //
 // The families are 4, 6, 46 or 64; with a question mark one of both is enough. held= lists addresses that Herald assigned, with their
-// pools, as in 192.0.2.1@lan,2001:db8::1. found= lists those that another client assigned.
+// pools, as in 192.0.2.1@lan,2001:db8::1. found= lists those that another client assigned, and restored= those
+// in the annotation of a Service from a backup.
 func request(tb testing.TB, s string) service.Request {
 	tb.Helper()
 	words := strings.Fields(s)
@@ -151,6 +152,10 @@ func request(tb testing.TB, s string) service.Request {
 			for h := range strings.SplitSeq(value, ",") {
 				addr, pool, _ := strings.Cut(h, "@")
 				req.Held = append(req.Held, service.Held{Addr: netip.MustParseAddr(addr), Pool: pool, Given: option == "held"})
+			}
+		case "restored":
+			for a := range strings.SplitSeq(value, ",") {
+				req.Restored = append(req.Restored, service.Held{Addr: netip.MustParseAddr(a)})
 			}
 		case "key":
 			req.Sharing.Key = value
@@ -217,6 +222,17 @@ func spellCounts(a *Allocator) string {
 
 // name formats a key without the namespace web.
 func name(k types.NamespacedName) string { return strings.TrimPrefix(k.String(), "web/") }
+
+// tell runs steps on a new allocator.
+func tell(t *testing.T, steps []step) {
+	t.Helper()
+	a := New()
+	for _, s := range steps {
+		if got := do(t, a, s.command); got != s.want {
+			t.Fatalf("%s (%s):\ngot  %q\nwant %q", s.sentence, s.command, got, s.want)
+		}
+	}
+}
 
 // do runs a command of a story on an allocator, and returns the result as text.
 func do(tb testing.TB, a *Allocator, command string) string {

@@ -107,7 +107,7 @@ func (a *Allocator) setLabels(name string, known bool, set labels.Set) {
 // excludes only if another one is available. If not all addresses are available, a request with AllFamilies gets none; any
 // other gets the available ones. A Service that lacks an address waits: see Serve. Allocate ignores req.Held: see Seat.
 //
-// It prefers a requested address, then the Service's previous address. Then it uses the requested pool or else the pools that
+// It prefers a requested address, then the Service's previous address, also from req.Restored. Then it uses the requested pool or else the pools that
 // select the Service, followed by those for any Service, in the order of config.ComparePools. If possible, both families come
 // from the same pool. A Service with a sharing key shares an address of its pool if it may. Otherwise it gets a free one: see
 // stock.
@@ -119,11 +119,15 @@ func (a *Allocator) Allocate(req service.Request) Result {
 	req.Addresses = a.resolve(&req, h)
 	if h != nil {
 		a.updateRequest(h, &req)
+	} else {
+		a.memory.restore(req.Key, req.Restored)
 	}
 	s := selection{assignments: &a.assignments, req: &req, holder: h, lacks: h.lacks(&req)}
 	refusal := a.fill(&s)
 	if refusal != nil && (req.Fault == nil || s.lost()) {
-		a.waiting.add(&waiter{request: &req, asked: asked, choice: s.choice, lost: s.lost()})
+		w := &waiter{request: &req, asked: asked, choice: s.choice, lost: s.lost()}
+		w.wanted = slices.Concat(req.Addresses, a.memory.restored(req.Key))
+		a.waiting.add(w)
 	}
 	return result(&req, s.holder, refusal)
 }

@@ -627,7 +627,7 @@ func (m *model) freeAddress(key types.NamespacedName, a netip.Addr, withdrawn bo
 	}
 	had, has := s.has[f]
 	if !has || had == a {
-		m.last[lastKey{key, familyOf(f)}] = lastAddress{a, m.counts[a], withdrawn}
+		m.last[lastKey{key, familyOf(f)}] = lastAddress{addr: a, pool: m.counts[a], withdrawn: withdrawn}
 	}
 	if had == a {
 		delete(s.has, f)

@@ -215,7 +215,12 @@ func (s *selection) previous(f family, other pick) pick {
 	if p := s.pools.byName[last.pool]; s.pools.outdated(addr, p) {
 		addr = config.InPrefix(p.Prefix(), addr)
 	}
-	if owner := s.pools.of(addr); owner == nil || owner.Drain || !s.choice.has(owner) || len(s.users.of[addr]) > 0 {
+	owner := s.pools.of(addr)
+	if owner == nil || owner.Drain || len(s.users.of[addr]) > 0 {
+		return pick{}
+	}
+	mayRequest := last.restored && s.whyForbidden(addr, owner, s.req) == nil
+	if !s.choice.has(owner) && !mayRequest {
 		return pick{}
 	}
 	return s.specific(f, addr, other)

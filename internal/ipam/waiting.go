@@ -30,6 +30,7 @@ type waiter struct {
 	choice  *choice      // nil if only a change of the configuration can help
 	lost    bool         // it lost an address together with its pool
 	stale   bool         // the reason why it waits may have changed, so the next round retries it in any case
+	wanted  []netip.Addr // that it requests, or had before it was restored from a backup
 }
 
 // class identifies Services that wait for any free address of the same pools. If one of them gets none, the others cannot get one
@@ -64,7 +65,7 @@ func older(x time.Time, xKey types.NamespacedName, y time.Time, yKey types.Names
 func (w *waiting) add(x *waiter) {
 	w.all[x.request.Key] = x
 	w.byTurn.ReplaceOrInsert(x)
-	for _, addr := range x.request.Addresses {
+	for _, addr := range x.wanted {
 		w.requested[addr] = append(w.requested[addr], x)
 	}
 }
@@ -110,7 +111,7 @@ func (a *Allocator) Cancel(key types.NamespacedName) {
 	}
 	delete(a.waiting.all, key)
 	a.waiting.byTurn.Delete(w)
-	for _, addr := range w.request.Addresses {
+	for _, addr := range w.wanted {
 		others := slices.DeleteFunc(a.waiting.requested[addr], func(x *waiter) bool { return x == w })
 		if a.waiting.requested[addr] = others; len(others) == 0 {
 			delete(a.waiting.requested, addr)

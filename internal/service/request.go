@@ -63,6 +63,10 @@ type Request struct {
 	// Held are the addresses in status.loadBalancer.
 	Held []Held
 
+	// Restored are the addresses that Herald's annotations name, if the Service has no status yet. It may come from a
+	// backup, or from a user who has copied another Service.
+	Restored []Held
+
 	// Fault is the reason why the request is invalid, or nil. With a fault, Pool and Addresses are empty, so that a mistake in
 	// an annotation does not release an address.
 	Fault *Refusal
@@ -85,6 +89,9 @@ func Of(svc *corev1.Service, class string) (Request, bool) {
 		Families:    families,
 		AllFamilies: len(families) < 2 || policy(svc) == corev1.IPFamilyPolicyRequireDualStack,
 		Held:        HeldBy(svc),
+	}
+	if len(req.Held) == 0 && Condition(svc) == nil {
+		req.Restored = inAnnotations(svc)
 	}
 	var faults [3]*Refusal
 	req.Pool, faults[0] = poolOf(svc)

@@ -25,7 +25,7 @@ const Class = "heraldlb.io/herald"
 const AnnotationPool = "heraldlb.io/pool"
 
 // AnnotationAllocated contains the addresses that Herald assigned, separated by commas. Like AnnotationPool it is for users and
-// tools. They can change both, so Herald does not rely on them: see HeldBy.
+// tools. They can change both, so Herald does not rely on them: see HeldBy and Request.Restored.
 const AnnotationAllocated = "heraldlb.io/allocated-addresses"
 
 // AnnotationEgress sets whether the Service's pods use its addresses for connections out of the cluster: a

@@ -175,7 +175,8 @@ func TestFlagsExist(t *testing.T) {
 		"force-conflicts", "reuse-values", // helm
 		"ignore-exclude-lb",  // MetalLB
 		"tls-san", "disable", // k3s and RKE2
-		"controllers", // cloud controller managers
+		"controllers",              // cloud controller managers
+		"status-include-resources", // Velero
 	} {
 		any[other] = true
 	}
