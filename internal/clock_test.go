@@ -36,6 +36,9 @@ var shown = []string{
 	"controller/state.go older: CreationTimestamp",
 	"controller/taken.go unknown: Since", // the time between two reports of one node
 	"controller/taken.go replaceTaken: Since",
+	"controller/leased_condition.go leasedCondition: UTC", // when a lease ends, in a message
+	"controller/leased_condition.go leasedCondition: Format",
+	"controller/leases.go retire: Truncate", // for the next leader; a jump only shifts the release of an unused lease
 }
 
 func TestNoDecisionDependsOnTheTimeOfDay(t *testing.T) {

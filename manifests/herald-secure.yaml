@@ -1622,7 +1622,7 @@ spec:
                   addresses of the pool. Each entry is a CIDR prefix (192.0.2.0/24, 2001:db8::/64), an inclusive range
                   (192.0.2.10-192.0.2.20) or an address. A pool can contain IPv4 and IPv6 entries. All addresses of a prefix are used, including
                   the first and the last. An IPv6 entry whose first 64 bits are zero (::1:0/112) contains only the host part of addresses: their
-                  prefix is that of the nodes, and when it changes, Services get new addresses.
+                  prefix is that of the nodes, and when it changes, Services get new addresses. Required without dhcp.
                 items:
                   maxLength: 96
                   minLength: 2
@@ -1673,6 +1673,36 @@ spec:
                   avoidBuggyIPs excludes IPv4 addresses that end in .0 or .255. Some old network devices treat them as network and
                   broadcast addresses.
                 type: boolean
+              dhcp:
+                description: |-
+                  dhcp makes the pool lease an IPv4 address for each Service from the DHCP server of the nodes' network. {} is
+                  enough. Such addresses are announced by ARP only.
+                properties:
+                  clusterName:
+                    description: |-
+                      clusterName is what the MAC addresses of new leases are derived from, together with the Service. Set it so that
+                      a cluster that is built again has the same ones. Clusters on one network need different names. If omitted, it is
+                      the UID of the namespace kube-system.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  hostname:
+                    default: '{name}-{namespace}'
+                    description: |-
+                      hostname is the host name of each lease, which many routers add to their DNS. {name} and {namespace} stand for
+                      those of the Service. With {name} alone, a Service can take the name of another host on the network.
+                    maxLength: 63
+                    pattern: ^([a-z0-9]|\{name\}|\{namespace\})(-*([a-z0-9]|\{name\}|\{namespace\}))*$
+                    type: string
+                  maxLeases:
+                    default: 20
+                    description: maxLeases is the maximum number of addresses that
+                      the pool takes from the server, which other hosts need too.
+                    format: int32
+                    maximum: 250
+                    minimum: 1
+                    type: integer
+                type: object
               drain:
                 description: drain stops the pool from assigning addresses to Services.
                   Services that have an address of the pool keep it.
@@ -1900,9 +1930,14 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
-            required:
-            - addresses
             type: object
+            x-kubernetes-validations:
+            - message: 'the pool has no addresses: set addresses or dhcp'
+              rule: has(self.addresses) || has(self.dhcp)
+            - message: 'with dhcp, the server chooses the addresses: remove addresses,
+                exclude, prefixWithin and avoidBuggyIPs'
+              rule: '!has(self.dhcp) || !has(self.addresses) && !has(self.exclude)
+                && !has(self.prefixWithin) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)'
           status:
             description: IPAddressPoolStatus is the observed state of a pool.
             properties:
@@ -2034,6 +2069,55 @@ spec:
                 - outside
                 - total
                 type: object
+              leases:
+                description: leases of a pool with dhcp, sorted by MAC address. The
+                  controller lists them, and the speakers get and renew them.
+                items:
+                  description: PoolLease is a lease that the speakers are to get,
+                    keep or release.
+                  properties:
+                    address:
+                      description: address that the server has granted. Omitted until
+                        it has.
+                      maxLength: 15
+                      type: string
+                    declined:
+                      description: declined is an address that the server has granted
+                        although it is in use. Speakers ask for another one.
+                      maxLength: 15
+                      type: string
+                    expires:
+                      description: expires is when the lease ends. It is present only
+                        while the lease cannot be renewed, and if it is known.
+                      format: date-time
+                      type: string
+                    hostname:
+                      description: hostname that the server is given.
+                      maxLength: 63
+                      type: string
+                    mac:
+                      description: mac is the MAC address by which the server knows
+                        the lease. No interface has it.
+                      maxLength: 17
+                      type: string
+                    releasedAt:
+                      description: releasedAt is when the speakers were asked to release
+                        the lease. It is removed from the list soon after.
+                      format: date-time
+                      type: string
+                    unusedSince:
+                      description: |-
+                        unusedSince is when the last Service left the address. The lease is kept for ten minutes, in case the Service is
+                        created again.
+                      format: date-time
+                      type: string
+                  required:
+                  - mac
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - mac
+                x-kubernetes-list-type: map
               usedByHosts:
                 description: |-
                   usedByHosts lists addresses of the pool that are not assigned, because a host outside the cluster had them first,
@@ -3010,6 +3094,59 @@ spec:
                   - interface
                   type: object
                 maxItems: 100
+                type: array
+                x-kubernetes-list-type: atomic
+              leases:
+                description: leases lists the DHCP leases that this speaker gets or
+                  renews, by MAC address, at most 1,000.
+                items:
+                  description: LeaseReport is the result of a speaker's last exchange
+                    with the DHCP server about one lease.
+                  properties:
+                    address:
+                      description: address that the server has granted, if the state
+                        is Bound.
+                      maxLength: 15
+                      type: string
+                    domain:
+                      description: domain is the DNS domain that the server names,
+                        if the state is Bound.
+                      maxLength: 253
+                      type: string
+                    expires:
+                      description: expires is when the lease ends, if the state is
+                        not Bound and this speaker has renewed the lease before.
+                      format: date-time
+                      type: string
+                    mac:
+                      description: mac identifies the lease in the status of its pool.
+                      maxLength: 17
+                      type: string
+                    message:
+                      description: message describes the state, if it is not Bound.
+                      maxLength: 1024
+                      type: string
+                    requested:
+                      description: requested is the address that the pool's status
+                        had for the lease. Omitted if it had none.
+                      maxLength: 15
+                      type: string
+                    server:
+                      description: server is the address of the server, if the state
+                        is Bound.
+                      maxLength: 15
+                      type: string
+                    state:
+                      description: |-
+                        state is "Bound" if the server has granted an address. Otherwise, it is the reason: "NoServer", "NoOffer",
+                        "RequestsDropped", "OfferDeclined", "RequestRefused" or "CannotSend". Later versions may add states.
+                      maxLength: 64
+                      type: string
+                  required:
+                  - mac
+                  - state
+                  type: object
+                maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
               observing:

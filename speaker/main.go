@@ -24,6 +24,7 @@ import (
 	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/cmdline"
+	"heraldlb.io/herald/internal/dhcp"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/kube"
@@ -273,8 +274,12 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 		p.running.Go(func() { routers.Run(p.parts) })
 		loop.SpeakBGP(routers, p.drainDelay)
 	}
+	leases := dhcp.New(p.logger, p.reg)
+	p.closers = append(p.closers, leases.Close)
+	loop.KeepLeases(leases)
 	if p.answerPing {
 		pings := ping.New(p.logger, p.reg)
+		pings.Except(leases.Reclaims)
 		p.closers = append(p.closers, func() { pings.Close() })
 		loop.AnswerPings(pings)
 	}

@@ -26,6 +26,9 @@ type IPAddressPool struct {
 }
 
 // IPAddressPoolSpec is the desired state of a pool.
+//
+// +kubebuilder:validation:XValidation:rule=`has(self.addresses) || has(self.dhcp)`,message="the pool has no addresses: set addresses or dhcp"
+// +kubebuilder:validation:XValidation:rule=`!has(self.dhcp) || !has(self.addresses) && !has(self.exclude) && !has(self.prefixWithin) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)`,message="with dhcp, the server chooses the addresses: remove addresses, exclude, prefixWithin and avoidBuggyIPs"
 type IPAddressPoolSpec struct {
 	// CEL does not compare addresses. The rules below compare the octets of IPv4 ranges as numbers: all four for the order, and
 	// the first two to find 0.0.0.0/8, 127.0.0.0/8, 169.254.0.0/16 and 224.0.0.0/4 in the middle of a range. What they do not
@@ -34,7 +37,7 @@ type IPAddressPoolSpec struct {
 	// addresses of the pool. Each entry is a CIDR prefix (192.0.2.0/24, 2001:db8::/64), an inclusive range
 	// (192.0.2.10-192.0.2.20) or an address. A pool can contain IPv4 and IPv6 entries. All addresses of a prefix are used, including
 	// the first and the last. An IPv6 entry whose first 64 bits are zero (::1:0/112) contains only the host part of addresses: their
-	// prefix is that of the nodes, and when it changes, Services get new addresses.
+	// prefix is that of the nodes, and when it changes, Services get new addresses. Required without dhcp.
 	//
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=1024
@@ -46,7 +49,14 @@ type IPAddressPoolSpec struct {
 	// +kubebuilder:validation:items:XValidation:rule=`!self.matches('^[0-9. ]+-[0-9. ]+$') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim()) || [self.replace(' ', '').replace('-', '.').split('.')].all(n, int(n[0]) * 16777216 + int(n[1]) * 65536 + int(n[2]) * 256 + int(n[3]) <= int(n[4]) * 16777216 + int(n[5]) * 65536 + int(n[6]) * 256 + int(n[7]))`,message="the range ends before it starts: use its lowest address first"
 	// +kubebuilder:validation:items:XValidation:rule=`isIP(self.trim()) ? ip(self.trim()).isGlobalUnicast() && !self.trim().startsWith('0.') : isCIDR(self.trim()) ? ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/4', '255.255.255.255/32', '::/127', 'fe80::/10', 'ff00::/8'].all(no, !cidr(self.trim()).containsCIDR(no) && !cidr(no).containsCIDR(self.trim())) : !self.matches('^[^-]+-[^-]+$') || !isIP(self.split('-')[0].trim()) || !isIP(self.split('-')[1].trim()) || ip(self.split('-')[0].trim()).isGlobalUnicast() && ip(self.split('-')[1].trim()).isGlobalUnicast() && (!self.matches('^[0-9. -]+$') || [self.replace(' ', '').replace('-', '.').split('.')].all(n, [[0, 255], [32512, 32767], [43518, 43518], [57344, 61439]].all(no, int(n[0]) * 256 + int(n[1]) > no[1] || int(n[4]) * 256 + int(n[5]) < no[0])))`,message="Services cannot use unspecified, loopback, link-local, multicast or broadcast addresses: remove them"
 	// +listType=atomic
-	Addresses []string `json:"addresses"`
+	// +optional
+	Addresses []string `json:"addresses,omitempty"`
+
+	// dhcp makes the pool lease an IPv4 address for each Service from the DHCP server of the nodes' network. {} is
+	// enough. Such addresses are announced by ARP only.
+	//
+	// +optional
+	DHCP *PoolDHCP `json:"dhcp,omitempty"`
 
 	// exclude lists addresses that the pool never assigns, such as those of routers and other hosts, in the same format
 	// as addresses. A Service that already has an excluded address keeps it.
@@ -210,6 +220,13 @@ type IPAddressPoolStatus struct {
 	// +listType=atomic
 	// +optional
 	UsedByHosts []string `json:"usedByHosts,omitempty"`
+
+	// leases of a pool with dhcp, sorted by MAC address. The controller lists them, and the speakers get and renew them.
+	//
+	// +listType=map
+	// +listMapKey=mac
+	// +optional
+	Leases []PoolLease `json:"leases,omitempty"`
 }
 
 // MaxUsedByHosts is the maximum length of IPAddressPoolStatus.UsedByHosts.

@@ -153,6 +153,13 @@ type SpeakerStatus struct {
 	// +optional
 	Egress []EgressStatus `json:"egress,omitempty"`
 
+	// leases lists the DHCP leases that this speaker gets or renews, by MAC address, at most 1,000.
+	//
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=atomic
+	// +optional
+	Leases []LeaseReport `json:"leases,omitempty"`
+
 	// returnPath says by which way answers to clients in other networks leave the node. Omitted if there is only one.
 	//
 	// +optional

@@ -401,6 +401,59 @@ spec:
                 maxItems: 100
                 type: array
                 x-kubernetes-list-type: atomic
+              leases:
+                description: leases lists the DHCP leases that this speaker gets or
+                  renews, by MAC address, at most 1,000.
+                items:
+                  description: LeaseReport is the result of a speaker's last exchange
+                    with the DHCP server about one lease.
+                  properties:
+                    address:
+                      description: address that the server has granted, if the state
+                        is Bound.
+                      maxLength: 15
+                      type: string
+                    domain:
+                      description: domain is the DNS domain that the server names,
+                        if the state is Bound.
+                      maxLength: 253
+                      type: string
+                    expires:
+                      description: expires is when the lease ends, if the state is
+                        not Bound and this speaker has renewed the lease before.
+                      format: date-time
+                      type: string
+                    mac:
+                      description: mac identifies the lease in the status of its pool.
+                      maxLength: 17
+                      type: string
+                    message:
+                      description: message describes the state, if it is not Bound.
+                      maxLength: 1024
+                      type: string
+                    requested:
+                      description: requested is the address that the pool's status
+                        had for the lease. Omitted if it had none.
+                      maxLength: 15
+                      type: string
+                    server:
+                      description: server is the address of the server, if the state
+                        is Bound.
+                      maxLength: 15
+                      type: string
+                    state:
+                      description: |-
+                        state is "Bound" if the server has granted an address. Otherwise, it is the reason: "NoServer", "NoOffer",
+                        "RequestsDropped", "OfferDeclined", "RequestRefused" or "CannotSend". Later versions may add states.
+                      maxLength: 64
+                      type: string
+                  required:
+                  - mac
+                  - state
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
               observing:
                 description: 'observing: the speaker runs with --observe. It reports
                   what it would announce, and announces nothing.'

@@ -102,6 +102,7 @@ func (b *builder) bgpAdvertisement(a *v1beta1.BGPAdvertisement, rank int) {
 			v.unresolved(fmt.Sprintf("spec.peers[%d]", i), ReasonPeerNotFound, "BGPPeer %s not found or not accepted: create it, or see its condition Accepted", name)
 		}
 	}
+	b.skipLeased(v, &out)
 	pools := b.fit(v, &out)
 	var clashing []string
 	for i, other := range b.config.BGPAdvertisements {

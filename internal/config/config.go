@@ -33,6 +33,8 @@ type Resources struct {
 	// InForce are the versions that were in force before. It is nil unless the configuration is a ConfigMap: its documents have
 	// no status that contains this.
 	InForce *Resources
+	// FromConfigMap means that the objects are documents of a ConfigMap.
+	FromConfigMap bool
 }
 
 // Config contains the valid objects, sorted by name. It is immutable.
@@ -42,6 +44,7 @@ type Config struct {
 	BGPAdvertisements []BGPAdvertisement
 	BGPPeers          []BGPPeer
 	BFDProfiles       []BFDProfile
+	Leases            []Lease // from the status of the pools
 
 	ranges    []ownedRange          // of all pools, sorted
 	following []int                 // indexes of the pools with host parts
@@ -54,7 +57,19 @@ func New(r Resources) (*Config, []Problem) { return new(Memory).New(r) }
 
 // build creates a Config from the resources. Of two objects that conflict, the first in order is accepted.
 func build(r Resources, order order) (*Config, []Problem) {
-	b := builder{config: Config{refused: map[string]labels.Set{}}, aliases: map[string]alias{}}
+	c, problems := buildWithout(r, order, nil)
+	if routed := c.onlyRouted(); len(routed) > 0 { // known only after the advertisements, which refer to the pools
+		return buildWithout(r, order, routed)
+	}
+	return c, problems
+}
+
+// buildWithout is build, but rejects the pools in a result of onlyRouted.
+func buildWithout(r Resources, order order, onlyRouted map[string]string) (*Config, []Problem) {
+	b := builder{
+		config: Config{refused: map[string]labels.Set{}}, aliases: map[string]alias{},
+		fromConfigMap: r.FromConfigMap, leased: leasedPools(r.Pools), onlyRouted: onlyRouted,
+	}
 	for _, p := range inOrder(KindIPAddressPool, r.Pools, order) {
 		b.pool(p)
 	}
@@ -121,6 +136,10 @@ type builder struct {
 	taken     []ownedRange     // ranges of the pools accepted so far, sorted
 	aliases   map[string]alias // by community name
 	announced []announced      // by the BGPAdvertisements accepted so far
+
+	fromConfigMap bool
+	leased        []string          // see leasedPools
+	onlyRouted    map[string]string // see Config.onlyRouted
 }
 
 func (b *builder) validator(kind string, o metav1.Object) *validator {

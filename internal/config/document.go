@@ -17,6 +17,8 @@ type document struct {
 	text string
 	line int
 	tree *yaml.Node // set for an object within a document, which has no text of its own
+
+	inConfigMap bool
 }
 
 // split splits a text into documents. It omits empty ones.

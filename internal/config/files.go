@@ -125,6 +125,7 @@ func (d document) each(f func(document)) {
 			}
 			for _, inner := range split(text.Value) {
 				inner.line += line - 1
+				inner.inConfigMap = true
 				f(inner)
 			}
 		}

@@ -43,6 +43,7 @@ func TestFilesInUsualEncodingsAndFormats(t *testing.T) {
 			"  l2.yaml: |\n" + indented("    ", l2All)),
 	} {
 		got, problems := config.ParseFiles(map[string]string{"a": config.Text(file)})
+		want.FromConfigMap = strings.Contains(name, "ConfigMap")
 		if len(problems) > 0 || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: read %d pools, %d advertisements, problems %v", name, len(got.Pools), len(got.L2Advertisements), problems)
 		}

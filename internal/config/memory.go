@@ -30,6 +30,7 @@ func (m *Memory) New(r Resources) (*Config, []Problem) {
 	if r.InForce != nil {
 		m.remember(*r.InForce, nil) // all processes use the same, whatever they have seen
 	}
+	leases := leasesOf(r.Pools) // before older versions replace rejected ones
 	recalled := map[named]bool{}
 	var reported []Problem
 	for {
@@ -48,6 +49,7 @@ func (m *Memory) New(r Resources) (*Config, []Problem) {
 		if len(fresh) == 0 {
 			m.remember(r, refused)
 			sortProblems(reported)
+			c.Leases = leases
 			return c, reported
 		}
 	}

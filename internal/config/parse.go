@@ -31,7 +31,10 @@ const (
 // problem is omitted, and the others are returned. Like the API server, Parse ignores the status. Problems have KindConfigMap,
 // and contain the key and the line.
 func Parse(name string, data map[string]string) (Resources, []Problem) {
-	return parse(name, data, func(d document, f func(document)) { f(d) })
+	return parse(name, data, func(d document, f func(document)) {
+		d.inConfigMap = true
+		f(d)
+	})
 }
 
 // parse parses the objects that each finds in the documents.
@@ -127,6 +130,7 @@ func (p *parser) document(key string, d document) {
 		p.refuse(place(key, d.line+lineOf(tree, path)-1), ReasonInvalidDocument, "%s", explain(err))
 		return
 	}
+	p.out.FromConfigMap = p.out.FromConfigMap || d.inConfigMap
 	p.object(place(key, line), obj)
 }
 

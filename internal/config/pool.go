@@ -22,7 +22,10 @@ import (
 const AnnotationRenumber = "heraldlb.io/renumber"
 
 // Vacate says how a user moves the Services of a pool away from an address that something else uses. They keep it if it is only excluded.
-func Vacate(pool string) string {
+func (c *Config) Vacate(pool string) string {
+	if p, _ := c.Pool(pool); p.DHCP != nil {
+		return "reserve another address in the DHCP server for the MAC address in the Service's condition heraldlb.io/Leased"
+	}
 	return fmt.Sprintf("exclude the address from IPAddressPool %s and %s", pool, Renumber(pool))
 }
 
@@ -38,6 +41,9 @@ type Pool struct {
 	// Addresses do not include the excluded ones. They include those that AvoidBuggyIPs avoids. If the pool has host parts, they
 	// include theirs only after WithPrefixes.
 	Addresses *netipx.IPSet
+
+	// DHCP is nil unless a DHCP server supplies the addresses. Then Addresses is empty.
+	DHCP *DHCP
 
 	AutoAssign     bool
 	AvoidBuggyIPs  bool
@@ -101,7 +107,11 @@ func (b *builder) pool(p *v1beta1.IPAddressPool) {
 		Renumber:      p.Annotations[AnnotationRenumber] == "true",
 		labels:        p.Labels,
 	}
-	b.addresses(v, p, &out)
+	if p.Spec.DHCP != nil {
+		b.dhcp(v, p, &out)
+	} else {
+		b.addresses(v, p, &out)
+	}
 	if q := p.Spec.NamespaceQuota; q != nil {
 		if *q < 1 {
 			v.refuse("spec.namespaceQuota", ReasonInvalidValue, "%d would allow no addresses at all: use 1 or more, or omit it for no limit", *q)
@@ -126,7 +136,7 @@ func (b *builder) pool(p *v1beta1.IPAddressPool) {
 // addresses validates the addresses and exclusions of a pool.
 func (b *builder) addresses(v *validator, p *v1beta1.IPAddressPool, out *Pool) {
 	if len(p.Spec.Addresses) == 0 {
-		v.refuse("spec.addresses", ReasonInvalidAddresses, "the pool has no addresses: add at least one prefix or range")
+		v.refuse("spec.addresses", ReasonInvalidAddresses, "the pool has no addresses: add at least one prefix or range, or use spec.dhcp")
 	}
 	v.limit("spec.addresses", len(p.Spec.Addresses), maxEntries, "entries")
 	var excluded netipx.IPSetBuilder

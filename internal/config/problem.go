@@ -48,6 +48,7 @@ const (
 	ReasonCommunityNotFound   = "CommunityNotFound"
 	ReasonAggregateBeyondPool = "AggregateBeyondPool"
 	ReasonNodeValueInvalid    = "NodeValueInvalid" // of a Node, for a BGPPeer
+	ReasonDHCPUnsupported     = "DHCPUnsupported"  // with a ConfigMap or BGP
 )
 
 // Problem is one problem of an object, with a message for its author.

@@ -29,7 +29,7 @@ func samples(t testing.TB) map[string]string {
 }
 
 func TestSamplesAreValid(t *testing.T) {
-	r, problems := config.Parse("samples", samples(t))
+	r, problems := config.ParseFiles(samples(t))
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}

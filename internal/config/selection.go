@@ -22,13 +22,14 @@ type Selection struct {
 	// Routed means that answers follow the routes of the node, and not the way by which the requests came.
 	Routed bool
 
+	except   []string  // pools that it cannot announce, sorted
 	nodes    selectors // nil means every node
 	services selectors // nil means every Service
 }
 
 // SelectsPool reports whether the addresses of a pool are announced.
 func (s Selection) SelectsPool(name string) bool {
-	return s.Pools == nil || has(s.Pools, name)
+	return (s.Pools == nil || has(s.Pools, name)) && !has(s.except, name)
 }
 
 // SelectsNode reports whether a node with these labels may announce.

@@ -165,7 +165,7 @@ func available(accepted metav1.ConditionStatus, counts []ipam.Count) metav1.Cond
 		case n.AwaitsPrefix && n.Total.Sign() == 0:
 			exhausted, reason = append(exhausted, ipam.NoPrefix), ipam.PrefixUnknown
 		case n.Total.Sign() > 0:
-			exhausted = append(exhausted, fmt.Sprintf("all %v %s addresses are in use", n.Total, n.Family))
+			exhausted = append(exhausted, ipam.AllInUse(n.Total, n.Family, n.Source))
 		}
 	}
 	switch {

@@ -22,6 +22,9 @@ const (
 	eventAddressReplaced       = "AddressReplaced"
 	eventAllocationFailed      = "AllocationFailed"
 	eventAnnotationIgnored     = "AnnotationIgnored"
+	eventLeaseChanged          = "LeaseChanged"
+	eventLeased                = "Leased"
+	eventNotLeased             = "NotLeased"
 	eventNotAnnounced          = "NotAnnounced"
 	eventNotReachable          = "NotReachable"
 	eventReachable             = "Reachable"
@@ -42,7 +45,7 @@ type event struct {
 // note adds an event about one address that the next write records, unless there is one already. The format must begin with the
 // address.
 func (e *serviceState) note(reason, format string, addr netip.Addr, args ...any) {
-	n := event{reason == eventAddressConflict, reason, fmt.Sprintf(format, append([]any{addr}, args...)...), []netip.Addr{addr}, ""}
+	n := event{reason != eventAddressReleased, reason, fmt.Sprintf(format, append([]any{addr}, args...)...), []netip.Addr{addr}, ""}
 	if !slices.ContainsFunc(e.notes, func(x event) bool { return x.message == n.message }) {
 		e.notes = append(e.notes, n)
 	}
@@ -74,7 +77,7 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 		all = append(all, event{false, eventAddressAssigned, "Assigned " + spell(gained) + why, addrsOf(gained), ""})
 	}
 	if c, had := want.Allocated, service.Condition(e.svc); c != nil && c.Status == metav1.ConditionFalse &&
-		(had == nil || had.Status != c.Status || had.Reason != c.Reason) {
+		c.Reason != string(ipam.WaitingForDHCP) && (had == nil || had.Status != c.Status || had.Reason != c.Reason) {
 		all = append(all, event{true, eventAllocationFailed, c.Message, nil, c.Reason})
 	}
 	for _, ignored := range service.Ignored(e.svc) {
@@ -85,16 +88,21 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 	if c, had := want.Announced, service.Announced(e.svc); neverAnnounced(c, had) {
 		all = append(all, event{c.Reason != v1beta1.ReasonNoEndpoints, eventNotAnnounced, c.Message, nil, ""})
 	}
-	if c, had := want.Reachable, service.Reachable(e.svc); c != nil && (had == nil || had.Status != c.Status || had.Reason != c.Reason) {
-		failed := had != nil && had.Status == metav1.ConditionFalse
-		switch {
-		case c.Status == metav1.ConditionFalse:
-			all = append(all, event{true, eventNotReachable, c.Message, nil, ""})
-		case c.Status == metav1.ConditionTrue && failed:
-			all = append(all, event{false, eventReachable, c.Message, nil, ""})
-		}
+	all = append(all, failureEvents(want.Reachable, service.Reachable(e.svc), eventNotReachable, eventReachable)...)
+	return append(all, failureEvents(want.Leased, service.Leased(e.svc), eventNotLeased, eventLeased)...)
+}
+
+// failureEvents returns the event about a condition, which replaces had, if it has a new reason to be False or is True
+// again.
+func failureEvents(c, had *metav1.Condition, failed, recovered string) []event {
+	switch {
+	case c == nil || had != nil && had.Status == c.Status && had.Reason == c.Reason:
+	case c.Status == metav1.ConditionFalse:
+		return []event{{true, failed, c.Message, nil, ""}}
+	case c.Status == metav1.ConditionTrue && had != nil && had.Status == metav1.ConditionFalse:
+		return []event{{false, recovered, c.Message, nil, ""}}
 	}
-	return all
+	return nil
 }
 
 // neverAnnounced reports whether a condition, which replaces had, has a new reason why no node has announced the Service so far. When a node

@@ -273,17 +273,20 @@ func (s *speakers) recheckNode(name string) {
 	}
 }
 
+func (s *speakers) all() (all []*v1beta1.Speaker) {
+	for _, obj := range s.speakers.GetStore().List() {
+		all = append(all, obj.(*v1beta1.Speaker))
+	}
+	return all
+}
+
 // updateStates evaluates the Speakers, and rechecks the Services of each speaker whose announcements are now in force, or no longer.
 func (s *speakers) updateStates() {
 	if !s.synced() {
 		return
 	}
-	var all []*v1beta1.Speaker
-	for _, obj := range s.speakers.GetStore().List() {
-		all = append(all, obj.(*v1beta1.Speaker))
-	}
 	before := s.states
-	s.states = reports.SpeakersOf(all, func(name string) bool {
+	s.states = reports.SpeakersOf(s.all(), func(name string) bool {
 		node, _, _ := s.nodes.GetStore().GetByKey(name)
 		return nodeReady(node)
 	}).States

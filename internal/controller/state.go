@@ -37,6 +37,8 @@ type state struct {
 	k3sServers map[string]bool
 	// replaced are the Services whose addresses another client has just replaced. recordReplaced clears it.
 	replaced []*serviceState
+	// leases are those of the pools with DHCP, by pool.
+	leases map[string]*leaseTable
 }
 
 // serviceState is a Service that Herald serves, or one that still has the status that Herald wrote.
@@ -56,6 +58,8 @@ type serviceState struct {
 
 	// egress is the desired service.ConditionEgress; nil for no condition.
 	egress *metav1.Condition
+	// leased is the same for service.ConditionLeased.
+	leased *metav1.Condition
 
 	// fresh are addresses that Herald has chosen.
 	fresh []freshAddress
@@ -187,6 +191,9 @@ func (b *state) addService(svc *corev1.Service, now time.Time) *serviceState {
 	}
 	if shown := service.EgressCondition(svc); shown != nil && b.hasSpeakers {
 		e.egress = shown.DeepCopy()
+	}
+	if shown := service.Leased(svc); shown != nil && b.hasSpeakers {
+		e.leased = shown.DeepCopy()
 	}
 	if len(e.req.Held) == 0 {
 		e.since = now
@@ -384,7 +391,10 @@ func (b *state) desired(e *serviceState) kube.ServiceStatus {
 		// A Service of another class or type keeps its ingress, which belongs to another controller.
 		return kube.ServiceStatus{OthersIngress: !service.OfClass(e.svc, b.class) || len(service.GivenTo(e.svc)) == 0, Finalize: b.mustFinalize(e.svc)}
 	}
-	s := kube.ServiceStatus{OthersIngress: len(e.foreign) > 0 || len(e.leases) == 0 && b.abandoned(e.svc), Allocated: condition(e), Egress: e.egress}
+	s := kube.ServiceStatus{
+		OthersIngress: len(e.foreign) > 0 || len(e.leases) == 0 && b.abandoned(e.svc),
+		Allocated:     condition(e), Egress: e.egress, Leased: e.leased,
+	}
 	var pools []string
 	for _, l := range e.leases {
 		s.Addresses = append(s.Addresses, l.Addr)

@@ -30,6 +30,7 @@ func (c *Controller) reviewSoon() { c.queue.AddAfter(reviewKey, c.pause) }
 func (c *Controller) review() {
 	c.updateSubnets()
 	c.followPrefixes()
+	c.updateLeases()
 	c.updateEgress()
 	counts := map[string][]ipam.Count{}
 	for _, n := range c.state.alloc.Counts() {
@@ -38,7 +39,10 @@ func (c *Controller) review() {
 	c.config.want = make(map[queueKey]v1beta1.IPAddressPoolStatus, len(c.config.objects))
 	reserved, peers := c.state.alloc.Reserved(), c.speakers.peerProblems()
 	for s, o := range c.config.objects {
-		c.config.want[s] = statusOf(o.kind, slices.Concat(c.config.problems[s], peers[s]), counts[o.GetName()], reserved[o.GetName()])
+		problems := slices.Concat(c.config.problems[s], peers[s])
+		status := statusOf(o.kind, problems, counts[o.GetName()], reserved[o.GetName()])
+		status.Leases = c.leaseStatus(o)
+		c.config.want[s] = status
 	}
 	if c.documents != nil {
 		c.queue.Add(queueKey{resourceConfigMaps, c.documents.source.AcceptedKey()})

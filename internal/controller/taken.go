@@ -52,9 +52,18 @@ func (b *state) replaceTaken(e *serviceState, all []reports.Announcement) bool {
 			!slices.ContainsFunc(e.fresh, func(f freshAddress) bool { return f.addr == addr && f.unknown(a) }) || e.requests(addr) || !slices.Equal(b.alloc.Holders(addr), []types.NamespacedName{e.key}) {
 			continue
 		}
+		leased := b.leaseWith(addr)
+		if leased != nil && leased.Declined == a.Address {
+			continue
+		}
 		e.replaced++
 		before := e.leases
 		b.setUser(ipam.User{ID: "host/" + a.Address, Name: outsideHost, OnRequest: true}, []string{a.Address})
+		if leased != nil { // the Service moves when the DHCP server grants another address
+			leased.Declined = a.Address
+			b.markChanged(e.key)
+			return false
+		}
 		b.alloc.ReleaseAddress(e.key, addr)
 		if b.allocate(e); len(e.leases) < len(before) { // there is no other one
 			b.keepAddresses(e)

@@ -79,7 +79,9 @@ func (h *holder) lacks(req *service.Request) (lacks [families]bool) {
 type allocation struct {
 	addr  netip.Addr
 	pool  *pool // it counts for this pool
-	owner *pool // the pool whose range contains it, or nil; usually the same as pool
+	owner *pool // the pool whose range contains it or whose source has supplied it, or nil; usually the same as pool
+	// revoked means that the source has replaced it, so that its holders cannot take it back.
+	revoked bool
 
 	holders   []*holder // oldest first
 	successor *holder   // gets the address when the Services that are releasing it have done so: see swap
@@ -101,7 +103,7 @@ func leasesOf(all []*allocation) (leases []Lease) {
 // pool is being renumbered.
 func (t *allocation) meets(req *service.Request, h *holder) bool {
 	f := t.family()
-	if h.leases[f] == t && h.mustMove[f] || t.successor == h {
+	if h.leases[f] == t && h.mustMove[f] || t.successor == h || t.revoked {
 		return false
 	}
 	if addr := req.Address(familyNames[f]); addr.IsValid() {
@@ -161,10 +163,11 @@ func (a *assignments) newHolder(req *service.Request) *holder {
 
 // newAllocation removes an address from the free ones, and returns its allocation, which counts for p. The caller adds a holder.
 func (a *assignments) newAllocation(addr netip.Addr, p *pool) *allocation {
-	t := &allocation{addr: addr, pool: p, owner: a.pools.of(addr)}
-	a.occupy(addr, t.owner)
+	t := &allocation{addr: addr, pool: p, owner: a.pools.owner(addr, p)}
+	a.occupy(addr, a.pools.of(addr))
 	a.allocations[addr] = t
 	t.count(1)
+	a.updatePool(p, t.family())
 	return t
 }
 
@@ -200,7 +203,8 @@ func (a *assignments) removeHolder(t *allocation, h *holder) {
 	if len(t.holders) == 0 {
 		delete(a.allocations, t.addr)
 		t.count(-1)
-		a.freeAddress(t.addr, t.owner)
+		a.freeAddress(t.addr, a.pools.of(t.addr))
+		a.updatePool(t.pool, t.family())
 	}
 	if t.successor == h || !slices.ContainsFunc(t.holders, func(x *holder) bool { return x.leases[t.family()] != t }) {
 		t.successor = nil
@@ -304,6 +308,9 @@ func (a *assignments) chargeTo(namespace string, t *allocation, n int) {
 func (a *assignments) setPools(pools []config.Pool) map[types.NamespacedName][]Lease {
 	a.pools = newPoolIndex(pools)
 	a.namespaces.resetQuotas()
+	for _, w := range a.waiting.all {
+		w.ordered, w.joins = nil, types.NamespacedName{} // it orders again when it is retried
+	}
 	withdrawn := map[types.NamespacedName][]Lease{}
 	var evicted []*allocation
 	for addr, t := range a.allocations {
@@ -312,7 +319,7 @@ func (a *assignments) setPools(pools []config.Pool) map[types.NamespacedName][]L
 			evicted = append(evicted, t)
 			continue
 		}
-		t.pool, t.owner = p, a.pools.of(addr)
+		t.pool, t.owner = p, a.pools.owner(addr, p)
 		t.count(1)
 		if t.owner != nil {
 			t.owner.free[t.family()].fresh.remove(addr)

@@ -31,7 +31,7 @@ var (
 //
 //	lan: 192.0.2.1-192.0.2.4 2001:db8::/64 priority=1 quota=2 drain; dmz: 203.0.113.0/24 manual
 //
-// A pool without ranges is not in force.
+// A pool without ranges is not in force, unless it has the option dhcp with its maxLeases.
 func pools(tb testing.TB, s string) []config.Pool {
 	tb.Helper()
 	var r config.Resources
@@ -46,7 +46,7 @@ func pools(tb testing.TB, s string) []config.Pool {
 			rest, prefixes[name] = words, netip.MustParsePrefix(prefix)
 		}
 		p := poolObject(tb, name, rest)
-		if len(p.Spec.Addresses) == 0 {
+		if len(p.Spec.Addresses) == 0 && p.Spec.DHCP == nil {
 			idle = append(idle, config.Pool{Name: name, Addresses: &netipx.IPSet{}})
 			continue
 		}
@@ -76,6 +76,8 @@ func poolObject(tb testing.TB, name, rest string) *v1beta1.IPAddressPool {
 			p.Annotations = map[string]string{config.AnnotationRenumber: "true"}
 		case "drain":
 			p.Spec.Drain = true
+		case "dhcp":
+			p.Spec.DHCP = &v1beta1.PoolDHCP{MaxLeases: new(int32(number(tb, value)))}
 		case "exclude":
 			p.Spec.Exclude = append(p.Spec.Exclude, value)
 		case "quota":
@@ -223,6 +225,14 @@ func spellCounts(a *Allocator) string {
 // name formats a key without the namespace web.
 func name(k types.NamespacedName) string { return strings.TrimPrefix(k.String(), "web/") }
 
+func names(keys []types.NamespacedName) string {
+	var out []string
+	for _, k := range keys {
+		out = append(out, name(k))
+	}
+	return strings.Join(out, " ")
+}
+
 // tell runs steps on a new allocator.
 func tell(t *testing.T, steps []step) {
 	t.Helper()
@@ -271,11 +281,7 @@ func do(tb testing.TB, a *Allocator, command string) string {
 		for _, word := range words[1:] {
 			addrs = append(addrs, netip.MustParseAddr(word))
 		}
-		var out []string
-		for _, k := range a.Use(user, addrs) {
-			out = append(out, name(k))
-		}
-		return strings.Join(out, " ")
+		return names(a.Use(user, addrs))
 	case "reserved":
 		var out []string
 		for _, r := range a.Reserved()[rest] {
@@ -311,13 +317,23 @@ func do(tb testing.TB, a *Allocator, command string) string {
 		}
 		return strings.Join(out, "; ")
 	case "holders":
-		var out []string
-		for _, k := range a.Holders(netip.MustParseAddr(rest)) {
-			out = append(out, name(k))
-		}
-		return strings.Join(out, " ")
+		return names(a.Holders(netip.MustParseAddr(rest)))
 	case "held":
 		return leases(a.Held(key(rest)))
+	case "orders":
+		var out []string
+		for _, o := range a.Orders() {
+			out = append(out, o.Pool+": "+names(o.Services))
+		}
+		return strings.Join(out, "; ")
+	case "supply":
+		addr := netip.MustParseAddr(words[1])
+		if r, ok := a.Supply(key(words[0]), addr); ok {
+			return spellResult(r)
+		}
+		return "refused: " + a.Obstacle(addr)
+	case "replace":
+		return names(a.Replace(netip.MustParseAddr(words[0]), netip.MustParseAddr(words[1])))
 	case "counts":
 		return spellCounts(a)
 	case "waiting":

@@ -18,6 +18,7 @@
 //   - namespaces, users and groups: quotas, addresses that are used elsewhere, and shared addresses
 //   - selection: the best addresses for one request, or why there are none
 //   - waiting: the Services that lack an address, in the order in which they are served
+//   - orders: what Services wait for from the source of a pool, such as a DHCP server
 package ipam
 
 import (
@@ -111,7 +112,10 @@ func (a *Allocator) setLabels(name string, known bool, set labels.Set) {
 // select the Service, followed by those for any Service, in the order of config.ComparePools. If possible, both families come
 // from the same pool. A Service with a sharing key shares an address of its pool if it may. Otherwise it gets a free one: see
 // stock.
-func (a *Allocator) Allocate(req service.Request) Result {
+func (a *Allocator) Allocate(req service.Request) Result { return a.allocate(req, Lease{}) }
+
+// allocate is Allocate. supply is an address for the order that the Service has placed, or the zero Lease.
+func (a *Allocator) allocate(req service.Request, supply Lease) Result {
 	req.Held = nil // not needed while the request waits
 	a.Cancel(req.Key)
 	h := a.holders[req.Key]
@@ -122,12 +126,15 @@ func (a *Allocator) Allocate(req service.Request) Result {
 	} else {
 		a.memory.restore(req.Key, req.Restored)
 	}
-	s := selection{assignments: &a.assignments, req: &req, holder: h, lacks: h.lacks(&req)}
+	s := selection{assignments: &a.assignments, req: &req, holder: h, lacks: h.lacks(&req), supply: supply}
 	refusal := a.fill(&s)
 	if refusal != nil && (req.Fault == nil || s.lost()) {
 		w := &waiter{request: &req, asked: asked, choice: s.choice, lost: s.lost()}
 		w.wanted = slices.Concat(req.Addresses, a.memory.restored(req.Key))
 		a.waiting.add(w)
+		if s.order.pool != nil {
+			a.await(w, s.order)
+		}
 	}
 	return result(&req, s.holder, refusal)
 }
@@ -143,6 +150,17 @@ func (a *Allocator) fill(s *selection) *service.Refusal {
 		return nil
 	}
 	picks, why := s.choose()
+	if four := &picks[ipv4]; four.awaited() {
+		switch {
+		case four.pool.Name == s.supply.Pool && four.joins.Name == "":
+			four.addr = s.supply.Addr
+		case why[ipv6] != nil && s.req.AllFamilies: // it could not use the address
+			*four = pick{}
+		default:
+			s.order, why[ipv4] = *four, waitingFor(four.pool)
+			*four = pick{}
+		}
+	}
 	refusal := join(s.req.Families, why)
 	for f, one := range picks {
 		if one.pool == nil || refusal != nil && s.req.AllFamilies {

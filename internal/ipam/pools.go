@@ -40,6 +40,9 @@ type pool struct {
 	config.Pool
 	// inForce is false for a pool without addresses. It exists only so that Services keep their addresses.
 	inForce bool
+	// source and limit are the result of config.Pool.Source, and orders is the number of open orders: see source.go.
+	source        string
+	limit, orders int
 
 	rank  int     // position in the order of config.ComparePools
 	alone *choice // the choice of Services that request it by name
@@ -72,6 +75,7 @@ type poolIndex struct {
 	assigning  [families]bitset      // ranks of the pools with an address for a new Service
 	restricted []*pool               // pools with AutoAssign that serve only the Services that they select
 	labelled   bool                  // a pool selects namespaces by labels
+	sourced    bool                  // a pool has a source
 
 	everyone *choice            // choice of the Services that no restricted pool selects
 	known    map[string]*choice // by namespace and labels
@@ -117,6 +121,10 @@ func (x *poolIndex) add(from config.Pool) *pool {
 			x.ranges[f] = append(x.ranges[f], poolRange{r, p})
 		}
 	}
+	if p.source, p.limit = from.Source(); p.source != "" {
+		p.inForce, x.sourced = true, true
+		p.total[ipv4].SetInt64(int64(p.limit))
+	}
 	x.labelled = x.labelled || p.SelectsNamespaces()
 	x.all = append(x.all, p)
 	x.byName[p.Name] = p
@@ -138,6 +146,15 @@ func (x *poolIndex) of(addr netip.Addr) *pool {
 	return nil
 }
 
+// owner returns the pool that contains an address, or else home if its source can have supplied the address.
+func (x *poolIndex) owner(addr netip.Addr, home *pool) *pool {
+	owner := x.of(addr)
+	if owner == nil && home.source != "" && addr.Is4() {
+		return home
+	}
+	return owner
+}
+
 // home returns the pool that an allocated address counts for, or nil: the pool that contains it, or its previous pool if that
 // is requested by name.
 func (x *poolIndex) home(addr netip.Addr, from, requested string) *pool {
@@ -155,7 +172,8 @@ func (x *poolIndex) outdated(addr netip.Addr, p *pool) bool {
 
 // update updates whether a pool has an address for a new Service. It returns true if this is so from now on.
 func (x *poolIndex) update(p *pool, f family) (gained bool) {
-	has := !p.Drain && !p.free[f].empty()
+	mayOrder := f == ipv4 && p.taken[f]+p.orders < p.limit
+	has := !p.Drain && (mayOrder || !p.free[f].empty())
 	gained = has && !x.assigning[f].has(p.rank)
 	x.assigning[f].set(p.rank, has)
 	return gained
@@ -175,6 +193,8 @@ type Count struct {
 	Outside int
 	// Reserved is the number of addresses that the pool does not assign because others use them: see Allocator.Reserved.
 	Reserved int
+	// Source is the name of what supplies the addresses, if the pool does not list them. Then Total is its limit.
+	Source string
 	// Draining means that the pool assigns no new addresses.
 	Draining bool
 	// Prefix is that of the pool's host parts, if it has any. AwaitsPrefix means that it is unknown.
@@ -200,6 +220,10 @@ func (a *Allocator) Counts() []Count {
 				Pool: p.Name, Family: familyNames[f], Total: new(big.Int).Set(p.total[f]), Assigned: p.assigned[f],
 				Available: new(big.Int).Sub(p.total[f], big.NewInt(int64(p.taken[f]+p.reserved[f]))), Outside: p.outside[f],
 				Reserved: p.reserved[f], Draining: p.Drain,
+			}
+			if f == ipv4 && p.source != "" {
+				n.Available.SetInt64(int64(max(0, p.limit-p.taken[f]-p.orders)))
+				n.Source = p.source
 			}
 			if follows {
 				n.Prefix, n.AwaitsPrefix, n.Outdated = p.Prefix(), !p.Prefix().IsValid(), a.countOutdated(p)

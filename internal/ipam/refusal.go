@@ -2,6 +2,7 @@ package ipam
 
 import (
 	"fmt"
+	"math/big"
 	"net/netip"
 	"slices"
 	"strings"
@@ -24,6 +25,8 @@ const (
 	PrefixUnknown service.Reason = "PrefixUnknown"
 	// PoolExhausted means that all addresses of the suitable pools are in use.
 	PoolExhausted service.Reason = "PoolExhausted"
+	// WaitingForDHCP means that the Service has placed an order with a pool whose source is DHCP.
+	WaitingForDHCP service.Reason = "WaitingForDHCP"
 	// QuotaExceeded means that the Service's namespace has used up the pools' quotas.
 	QuotaExceeded service.Reason = "QuotaExceeded"
 	// PoolDraining means that the suitable pools are draining.
@@ -106,6 +109,9 @@ func (a *assignments) whyForbidden(addr netip.Addr, owner *pool, req *service.Re
 	switch {
 	case owner == nil && config.IsHostPart(addr):
 		return a.whyUnresolved(addr)
+	case owner == nil && a.pools.sourced:
+		return refuse(AddressOutsidePool, "requested address %v is not in any accepted IPAddressPool that lists its "+
+			"addresses: add it to one, or remove the request and reserve the address in the DHCP server", addr)
 	case owner == nil:
 		return refuse(AddressOutsidePool, "requested address %v is not in any accepted IPAddressPool: request another address, or add it to a pool", addr)
 	case req.Pool != "" && req.Pool != owner.Name:
@@ -134,7 +140,7 @@ const NoPrefix = "no node has reported an IPv6 prefix for it yet: check the IPv6
 
 // whyUnavailable returns the reason why the Service does not get a requested address.
 func (s *selection) whyUnavailable(addr netip.Addr) *service.Refusal {
-	owner, t := s.pools.of(addr), s.allocations[addr]
+	owner, t := s.ownerOf(addr), s.allocations[addr]
 	if forbidden := s.whyForbidden(addr, owner, s.req); forbidden != nil {
 		return forbidden
 	}
@@ -330,8 +336,16 @@ func (s *selection) clause(reason service.Reason, p *pool, f family) string {
 	case QuotaExceeded:
 		return fmt.Sprintf("namespace %s has used its namespaceQuota of %d", s.req.Key.Namespace, p.NamespaceQuota)
 	default:
-		return fmt.Sprintf("all %v %s addresses are in use", p.total[f], name)
+		return AllInUse(p.total[f], name, p.source)
 	}
+}
+
+// AllInUse returns the text about a pool without free addresses of a family. source is empty if it lists them.
+func AllInUse(total *big.Int, f corev1.IPFamily, source string) string {
+	if source != "" {
+		return fmt.Sprintf("all %v addresses that its maxLeases allows from %s are in use", total, source)
+	}
+	return fmt.Sprintf("all %v %s addresses are in use", total, f)
 }
 
 // Considered is what a pool could assign to a Service for one family. Reason is empty if it has an address.
@@ -374,6 +388,9 @@ func (a *Allocator) Consider(req service.Request) (out []Considered) {
 			c := Considered{Pool: p.Name, Family: name, Reason: s.whySkipped(p, f)}
 			if c.Reason == PoolExhausted && s.pools.assigning[f].has(p.rank) {
 				c.Reason, c.Why = "", fmt.Sprintf("has a free %s address", name)
+				if p.source != "" {
+					c.Why = fmt.Sprintf("can get an %s address from %s", name, p.source)
+				}
 			} else {
 				c.Why = s.clause(c.Reason, p, f)
 			}

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/service"
 )
@@ -14,6 +16,8 @@ type pick struct {
 	shared *allocation
 	addr   netip.Addr // a specific free address
 	cost   int        // addresses that it adds to the namespace's quota count
+	// joins is the Service that has ordered the address from the pool's source, if it is to be shared.
+	joins types.NamespacedName
 }
 
 // selection selects the addresses for one Service. It assigns nothing.
@@ -22,7 +26,9 @@ type selection struct {
 	req    *service.Request
 	holder *holder        // nil if the Service holds no address
 	lacks  [families]bool // families without the requested address
+	supply Lease          // what a source has supplied for its order, or the zero value
 
+	order  pick            // what it waits for a source to supply, or the zero value
 	choice *choice         // nil if no pool can serve the Service
 	credit [families]*pool // the pool whose quota count drops when the address of this family is replaced
 }
@@ -75,7 +81,7 @@ func (s *selection) pick() (picks [families]pick) {
 	for f := range families {
 		if addr := s.req.Address(familyNames[f]); auto[f] && addr.IsValid() {
 			auto[f] = false
-			if s.whyForbidden(addr, s.pools.of(addr), s.req) == nil && s.users.takenBy(addr, s.req.Key, nil) == nil {
+			if s.whyForbidden(addr, s.ownerOf(addr), s.req) == nil && s.users.takenBy(addr, s.req.Key, nil) == nil {
 				picks[f] = s.specific(f, addr, picks[1-f])
 			}
 		}
@@ -228,7 +234,7 @@ func (s *selection) previous(f family, other pick) pick {
 
 // specific selects an address of a pool if it is free or the Service may share it.
 func (s *selection) specific(f family, addr netip.Addr, other pick) pick {
-	owner := s.pools.of(addr)
+	owner := s.ownerOf(addr)
 	one := s.anyIn(owner, f)
 	one.addr = addr
 	if t := s.allocations[addr]; t != nil {
@@ -283,6 +289,9 @@ func (s *selection) shared(f family, other pick, within *pool) (best pick) {
 			best = one
 		}
 	}
+	if best.pool == nil {
+		return s.sharedOrder(f, within)
+	}
 	return best
 }
 
@@ -293,7 +302,7 @@ func (s *selection) sharable(f family, other pick) (all []pick) {
 		return nil
 	}
 	for _, t := range group.members[f] {
-		if t.owner != t.pool || t.pool.Drain || !s.choice.has(t.pool) || !t.admits(&s.req.Sharing) || s.has(t) || !t.samePods(&s.req.Sharing) || len(s.users.of[t.addr]) > 0 {
+		if t.owner != t.pool || t.revoked || t.pool.Drain || !s.choice.has(t.pool) || !t.admits(&s.req.Sharing) || s.has(t) || !t.samePods(&s.req.Sharing) || len(s.users.of[t.addr]) > 0 {
 			continue
 		}
 		if one := s.share(t); s.fits(one, other) {

@@ -31,6 +31,16 @@ type waiter struct {
 	lost    bool         // it lost an address together with its pool
 	stale   bool         // the reason why it waits may have changed, so the next round retries it in any case
 	wanted  []netip.Addr // that it requests, or had before it was restored from a backup
+
+	ordered *pool                // whose source is to supply an address for it, or nil
+	joins   types.NamespacedName // the Service for whose order it waits, or the zero value
+}
+
+// again returns the request for another attempt.
+func (w *waiter) again() service.Request {
+	req := *w.request
+	req.Addresses = w.asked
+	return req
 }
 
 // class identifies Services that wait for any free address of the same pools. If one of them gets none, the others cannot get one
@@ -111,6 +121,7 @@ func (a *Allocator) Cancel(key types.NamespacedName) {
 	}
 	delete(a.waiting.all, key)
 	a.waiting.byTurn.Delete(w)
+	a.cancelOrder(w)
 	for _, addr := range w.wanted {
 		others := slices.DeleteFunc(a.waiting.requested[addr], func(x *waiter) bool { return x == w })
 		if a.waiting.requested[addr] = others; len(others) == 0 {
@@ -126,9 +137,7 @@ func (a *Allocator) Serve() (types.NamespacedName, Result, bool) {
 	if w == nil {
 		return types.NamespacedName{}, Result{}, false
 	}
-	req := *w.request
-	req.Addresses = w.asked
-	return req.Key, a.Allocate(req), true
+	return w.request.Key, a.Allocate(w.again()), true
 }
 
 // mayServe reports whether Allocate may have another result for a waiting Service than before.
@@ -137,7 +146,7 @@ func (a *Allocator) mayServe(w *waiter) bool {
 	switch {
 	case w.stale:
 		return true
-	case w.choice == nil:
+	case w.choice == nil || w.ordered != nil || w.joins.Name != "":
 		return false
 	}
 	s := selection{assignments: &a.assignments, req: req, holder: h, lacks: h.lacks(req), choice: w.choice}

@@ -34,6 +34,9 @@ func StatusPatch(obj metav1.Object, have, want v1beta1.IPAddressPoolStatus, now 
 	if !slices.Equal(have.UsedByHosts, want.UsedByHosts) {
 		status["usedByHosts"] = want.UsedByHosts
 	}
+	if !equality.Semantic.DeepEqual(have.Leases, want.Leases) {
+		status["leases"] = want.Leases
+	}
 	if len(status) == 0 {
 		return nil, nil
 	}

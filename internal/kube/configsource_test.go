@@ -37,6 +37,7 @@ func samples(t *testing.T) map[string]string {
 		}
 		data[filepath.Base(f)] = string(text)
 	}
+	delete(data, "dhcp.yaml") // a ConfigMap cannot have it
 	return data
 }
 

@@ -40,6 +40,8 @@ type ServiceStatus struct {
 	Reachable *metav1.Condition
 	// Egress is the same for service.ConditionEgress.
 	Egress *metav1.Condition
+	// Leased is the same for service.ConditionLeased.
+	Leased *metav1.Condition
 	// OthersIngress means that another client wrote status.loadBalancer, so it stays unchanged.
 	OthersIngress bool
 	// Finalize removes service.CleanupFinalizer.
@@ -92,6 +94,7 @@ func ServicePatch(svc *corev1.Service, want ServiceStatus, now time.Time) ([]byt
 		{service.ConditionAnnounced, service.Announced(svc), want.Announced},
 		{service.ConditionReachable, service.Reachable(svc), want.Reachable},
 		{service.ConditionEgress, service.EgressCondition(svc), want.Egress},
+		{service.ConditionLeased, service.Leased(svc), want.Leased},
 	} {
 		if patch := conditionPatch(c.kind, c.have, c.want, now); patch != nil {
 			conditions = append(conditions, patch)

@@ -20,6 +20,7 @@ var Rejected = declareReasons(Problem{
 	{config.ReasonOverlap, "another accepted pool already has some of the addresses, and keeps them", ""},
 	{config.ReasonConflict, "an accepted object of the same kind has the same peer address, the same community name, " +
 		"or the same prefix for the same peer with other attributes. It stays in force", ""},
+	{config.ReasonDHCPUnsupported, "a pool has dhcp, but is in a ConfigMap, or only BGPAdvertisements select it", ""},
 	{config.ReasonInvalidDocument, "a document of a ConfigMap cannot be read", ""},
 	{config.ReasonPoolInUse, "a pool was removed from the ConfigMap, but Services still hold its addresses", ""},
 	{config.ReasonConfigMapNotFound, "the ConfigMap with the configuration does not exist", ""},
@@ -42,6 +43,7 @@ var Unresolved = declareReasons(Problem{
 	{config.ReasonCommunityNotFound, "no accepted Community defines this name. It is omitted", ""},
 	{config.ReasonAggregateBeyondPool,
 		"the aggregate contains addresses outside the pool. Its addresses are announced individually", ""},
+	{config.ReasonDHCPUnsupported, "a BGPAdvertisement selects a pool with dhcp, and does not announce it", ""},
 	{config.ReasonNodeValueInvalid,
 		"a Node does not have the annotation or label for a BGPPeer, or its value is not an address or AS number", ""},
 	{ReasonSecretNotFound, "the Secret with a BGPPeer's password is missing, or speakers may not read it", ""},

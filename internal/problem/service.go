@@ -32,6 +32,7 @@ var Unassigned = declareReasons(Problem{
 	{"PrefixUnknown", "a pool has the prefix of the nodes, and no node has reported one", checkPrefixes},
 	{"PoolExhausted", "all addresses of the suitable pools are in use",
 		"add addresses to a pool, or delete unused Services" + listPools},
+	{"WaitingForDHCP", "the pool gets its addresses from a DHCP server, which has not granted one yet", ""},
 	{"QuotaExceeded", "the namespace has reached the quota of the pools",
 		"raise spec.namespaceQuota of the pool, or delete Services of this namespace"},
 	{"PoolDraining", "the suitable pools are draining",
@@ -63,6 +64,30 @@ var Unassigned = declareReasons(Problem{
 	{string(service.FamilyMismatch), "a requested address is not of an IP family of the Service", ""},
 	{string(service.InvalidPool), "the name of the requested pool is invalid", ""},
 	{string(service.InvalidNamespace), "a namespace that may share the address has an invalid name", ""},
+})
+
+// NotLeased are the reasons why a DHCP server does not grant or renew the lease of a Service.
+var NotLeased = declareReasons(Problem{
+	Condition: Condition{KindService, service.ConditionLeased}, Check: CheckRequests, Severity: Warning,
+}, []reason{
+	{string(v1beta1.LeaseNoServer), "no DHCP server answers on the node's interface",
+		"start the server, or name the interface of its network in spec.interfaces of the L2Advertisement"},
+	{string(v1beta1.LeaseNoOffer), "a DHCP server answers, but offers no address",
+		"enlarge the server's range, or reserve an address for the MAC address"},
+	{string(v1beta1.LeaseRequestsDropped), "a DHCP server answers the node, but not the MAC address of the lease",
+		"if a switch or hypervisor does DHCP snooping, turn off its check of MAC addresses for the nodes' ports. " +
+			"If the server admits only known hosts, add the MAC address there"},
+	{string(v1beta1.LeaseOfferDeclined), "the DHCP server offers an address that is in use, or outside the subnet",
+		"remove that address from the server's range and reservations, and look for a second server on the network"},
+	{string(v1beta1.LeaseRequestRefused), "the DHCP server offers an address, but does not grant it",
+		"check the server's log, and look for a second server on the network"},
+	{string(v1beta1.LeaseCannotSend), "the speaker cannot use the node's interface",
+		"check that the interface is up, and that the speaker has the capability NET_RAW"},
+	{service.ReasonNotReported, "no speaker asks the DHCP server",
+		"check that the speakers are ready (heraldctl speakers), and that the L2Advertisement of the pool selects a " +
+			"node and an interface with an IPv4 address"},
+	{service.ReasonLeaseExpired, "the lease has ended without a renewal. " +
+		"The Service keeps its address, but the server may give it to another host", ""},
 })
 
 // Unannounced are the reasons why no node announces an address.

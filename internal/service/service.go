@@ -68,6 +68,18 @@ const (
 	ReasonEgressInvalid Reason = "InvalidAnnotation"
 )
 
+// ConditionLeased is the type of the condition about a Service's lease of a DHCP server. A Service has it only if it
+// holds or waits for an address of a pool with DHCP.
+const ConditionLeased = "heraldlb.io/Leased"
+
+// Reasons of ConditionLeased, in addition to each v1beta1.LeaseState and ReasonNotReported.
+const (
+	// ReasonRequesting means that there is no result yet.
+	ReasonRequesting = "Requesting"
+	// ReasonLeaseExpired means that the lease has ended. The Service keeps its address.
+	ReasonLeaseExpired = "LeaseExpired"
+)
+
 // Reasons of ConditionAnnounced, in addition to those that speakers report for addresses that no node announces.
 const (
 	// ReasonAnnounced means that all addresses of the Service are announced.
@@ -160,6 +172,11 @@ func AdmitsNobody(svc *corev1.Service) bool {
 // EgressCondition returns the Service's ConditionEgress, or nil. It points into svc.
 func EgressCondition(svc *corev1.Service) *metav1.Condition {
 	return meta.FindStatusCondition(svc.Status.Conditions, ConditionEgress)
+}
+
+// Leased returns the Service's ConditionLeased, or nil. It points into svc.
+func Leased(svc *corev1.Service) *metav1.Condition {
+	return meta.FindStatusCondition(svc.Status.Conditions, ConditionLeased)
 }
 
 // Families returns the families that the Service requests, the primary one first. The API server has already adapted

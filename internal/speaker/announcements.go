@@ -8,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/layer2"
 	"heraldlb.io/herald/internal/network"
@@ -74,7 +73,7 @@ func (s *shared) owned(d owner.Decision, conflicts []layer2.Conflict) v1beta1.An
 		}
 		a.Reason = v1beta1.ReasonAddressConflict
 		a.Message = fmt.Sprintf("%s %s on the link of %s of node %s: change the address of that host, or %s",
-			c.MAC, does, c.Interface, s.node, config.Vacate(s.state.PoolOf(d.Addr)))
+			c.MAC, does, c.Interface, s.node, s.state.Config.Vacate(s.state.PoolOf(d.Addr)))
 	}
 	if a.Reason != "" && len(a.Interfaces) == 0 {
 		a.Role, a.Protocol = v1beta1.RoleNone, ""

@@ -31,7 +31,7 @@ func TestAnnouncements(t *testing.T) {
 	const lan = "IPAddressPool lan {addresses: [192.0.2.0/24]}"
 	sessions := map[string][]v1beta1.IPFamily{"tor": {v1beta1.IPv4}}
 	stranger := network.MAC{2, 0, 0, 0, 0, 0x99}
-	advice := "change the address of that host, or " + config.Vacate("lan")
+	advice := "change the address of that host, or " + new(config.Config).Vacate("lan")
 	s := clustertest.NewStates("n1", "n2", "n3")
 	deciders, conflicts, now := map[string]*shared{}, []layer2.Conflict(nil), time.Unix(0, 0) // conflicts of n1
 	for name, state := range s {

@@ -91,6 +91,7 @@ func New(c Config) *Loop {
 		&bgpPart{basePart: base},        // before steering, because clients do not reach an address without a route
 		&steeringPart{basePart: base},   // after layer 2, whose answers show which nodes are dead
 		&pingPart{basePart: base},       // after all that announces: this node answers for what it announces
+		newLeases(base),                 // after layer 2, because the owner of an address renews its lease
 		newDiagnosis(base, c),           // before its results are reported
 		newKernel(base, c.Registerer),   // after all that announces, because it checks the result
 		newOthers(base, c),              // before the announcements, which depend on who is present

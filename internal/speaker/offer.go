@@ -29,7 +29,7 @@ func (o *offer) update(c *config.Config, all []gossip.Interface) {
 	*o = offer{config: c, given: all}
 	var others []gossip.Interface
 	for _, i := range all {
-		if isUsed(c.L2Advertisements, c.Pools, i) {
+		if isUsed(c.L2Advertisements, c, i) {
 			o.interfaces = append(o.interfaces, i)
 		} else {
 			others = append(others, i)
@@ -41,13 +41,14 @@ func (o *offer) update(c *config.Config, all []gossip.Interface) {
 
 // isUsed reports whether an address can be announced on an interface: an advertisement names the interface, or selects a pool with
 // addresses of its subnets.
-func isUsed(advertisements []config.L2Advertisement, pools []config.Pool, i gossip.Interface) bool {
+func isUsed(advertisements []config.L2Advertisement, c *config.Config, i gossip.Interface) bool {
 	return slices.ContainsFunc(advertisements, func(a config.L2Advertisement) bool {
 		if a.Interfaces != nil {
 			return a.NamesInterface(i.Name)
 		}
-		return slices.ContainsFunc(pools, func(p config.Pool) bool {
-			return a.SelectsPool(p.Name) && slices.ContainsFunc(i.Subnets, p.Overlaps)
+		return slices.ContainsFunc(c.Pools, func(p config.Pool) bool {
+			overlaps := func(subnet netip.Prefix) bool { return c.Overlaps(p, subnet) }
+			return a.SelectsPool(p.Name) && slices.ContainsFunc(i.Subnets, overlaps)
 		})
 	})
 }

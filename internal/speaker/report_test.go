@@ -138,7 +138,7 @@ func TestTheLoopReports(t *testing.T) {
 			w.driver.changed <- struct{}{}
 		}
 		meets(layer2.Conflict{Addr: netip.MustParseAddr("192.0.2.100"), MAC: layer2.MAC{2, 0, 0, 0, 0, 9}, Interface: "eth0", Held: true})
-		w.shows(r, "with another host", stands+"web/shop None AddressConflict 02:00:00:00:00:09 had it first on the link of eth0 of node n1: change the address of that host, or "+config.Vacate("lan"))
+		w.shows(r, "with another host", stands+"web/shop None AddressConflict 02:00:00:00:00:09 had it first on the link of eth0 of node n1: change the address of that host, or "+new(config.Config).Vacate("lan"))
 		meets()
 		w.shows(r, "which is gone", stands+"web/shop Owner L2 eth0")
 	})

@@ -73,7 +73,8 @@ func (s *steeringPart) returnStatus() *v1beta1.ReturnPathStatus {
 func (s *shared) announcesOn(i network.Interface) bool {
 	n, known := s.state.Nodes[s.node]
 	c := s.state.Config
-	return known && isUsed(slices.DeleteFunc(slices.Clone(c.L2Advertisements), func(a config.L2Advertisement) bool { return !a.SelectsNode(n.Labels) }), c.Pools, i)
+	forOthers := func(a config.L2Advertisement) bool { return !a.SelectsNode(n.Labels) }
+	return known && isUsed(slices.DeleteFunc(slices.Clone(c.L2Advertisements), forOthers), c, i)
 }
 
 // routerOn reports whether this node has a BGP peer on the link of an interface.

@@ -6,6 +6,21 @@
   spec: {addresses: []}
   schema: "at least 1 items"
   config: "has no address"
+- name: "neither addresses nor DHCP"
+  kind: IPAddressPool
+  spec: {autoAssign: true}
+  schema: "set addresses or dhcp"
+  config: "or use spec.dhcp"
+- name: "addresses and DHCP"
+  kind: IPAddressPool
+  spec: {addresses: [192.0.2.1], dhcp: {}}
+  schema: "the server chooses the addresses"
+  config: "the server chooses the addresses"
+- name: "a host name with a domain"
+  kind: IPAddressPool
+  spec: {dhcp: {hostname: "{name}.lan"}}
+  schema: "should match"
+  config: "without dots"
 - name: "a loopback address"
   kind: IPAddressPool
   spec: {addresses: [127.0.0.1]}

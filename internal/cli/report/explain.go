@@ -69,7 +69,9 @@ func Explain(s *Snapshot, svc *corev1.Service) Explanation {
 		e.fail("Request", p.Meaning+": "+list(svc.Spec.LoadBalancerSourceRanges), e.remedy(p))
 	}
 	if e.class() && e.request() {
-		if held := service.HeldBy(svc); e.address(held) {
+		held := service.HeldBy(svc)
+		addressed := e.address(held)
+		if e.lease(); addressed {
 			e.endpoints()
 			e.announcement(held)
 		}
@@ -207,6 +209,20 @@ func (e *explainer) address(held []service.Held) bool {
 	}
 	e.step(step, e.remedy(problem.Unassigned.Of(allocated.Reason)))
 	return len(held) > 0
+}
+
+// lease describes the Service's lease, if it has or waits for an address from DHCP.
+func (e *explainer) lease() {
+	switch c := service.Leased(e.svc); {
+	case c == nil || e.Observes():
+	case c.Status == metav1.ConditionTrue:
+		e.ok("Lease", c.Message)
+	case c.Status == metav1.ConditionFalse:
+		f := leaseFinding(e.svc)
+		e.step(Step{Title: "Lease", Verdict: VerdictWarning, Text: f.Message}, f.Remedy)
+	default:
+		e.step(Step{Title: "Lease", Verdict: VerdictUnknown, Text: c.Message})
+	}
 }
 
 // endpoints checks the endpoints of the Service, and whether only their nodes can announce it.

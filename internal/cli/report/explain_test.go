@@ -169,3 +169,24 @@ func TestExplanationSaysWhatWasNotTriedAndWhichLinkIsSilent(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaseThatIsNotGrantedIsReportedOnce(t *testing.T) {
+	remedy := problem.NotLeased.Of("NoOffer").Remedy
+	leased := metav1.Condition{
+		Type: service.ConditionLeased, Status: metav1.ConditionFalse, Reason: "NoOffer", Message: "It is full: " + remedy,
+	}
+	waiting := metav1.Condition{Type: service.ConditionAllocated, Status: metav1.ConditionFalse, Reason: "WaitingForDHCP"}
+	for severity, s := range map[string]*Snapshot{SeverityWarning: reached(), SeverityError: reached()} {
+		svc := &s.Services[0]
+		if severity == SeverityError {
+			svc.Status = corev1.ServiceStatus{Conditions: []metav1.Condition{waiting}}
+		}
+		svc.Status.Conditions = append(svc.Status.Conditions, leased)
+		if all := state(s).waiting; len(all) != 1 || all[0].Severity != severity || all[0].Message != "It is full" {
+			t.Errorf("the findings are %+v, want one %s", all, severity)
+		}
+		if e := Explain(s, svc); !slices.Contains(e.Advice, remedy) {
+			t.Errorf("the explanation is %+v", e)
+		}
+	}
+}

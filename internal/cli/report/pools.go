@@ -21,6 +21,7 @@ import (
 type Pool struct {
 	Name      string   `json:"name"`
 	Addresses []string `json:"addresses"`
+	DHCP      bool     `json:"dhcp,omitempty"` // a DHCP server supplies the addresses
 	// State is Available, or the reason why the pool has no address for a new Service.
 	State    string   `json:"state"`
 	Message  string   `json:"message,omitempty"`
@@ -51,6 +52,9 @@ func Pools(s *Snapshot) []Pool {
 	out := []Pool{}
 	for _, p := range s.Resources.Pools {
 		row := Pool{Name: p.Name, Addresses: p.Spec.Addresses, Families: []Family{}}
+		if p.Spec.DHCP != nil {
+			row.DHCP, row.Addresses = true, []string{}
+		}
 		row.accepted = !meta.IsStatusConditionFalse(p.Status.Conditions, config.ConditionAccepted)
 		row.State, row.Message, row.tone = stateOf(p.Status.Conditions)
 		row.since = condition(p.Status.Conditions, "Available").LastTransitionTime.Time
@@ -107,6 +111,9 @@ func PoolTable(pools []Pool) Table {
 	t := Table{Head: []string{"POOL", "FAMILY", "USE", "ASSIGNED", "AVAILABLE", "TOTAL", "OUTSIDE", "STATE", "ADDRESSES", "MESSAGE"}, Wide: 2}
 	for _, p := range pools {
 		state, ranges := Cell{p.State, p.tone}, strings.Join(p.Addresses, ",")
+		if p.DHCP {
+			ranges = "DHCP"
+		}
 		if len(p.Families) == 0 {
 			t.add(p.Name, "", "", "", "", "", "", state, ranges, p.Message)
 		}

@@ -90,9 +90,12 @@ func addressConflicts(s *Snapshot, _ *Status) (out []Finding) {
 			f := found(problem.AddressConflict, object{kind: problem.KindSpeaker, name: sp.Name},
 				fmt.Sprintf("%s is also used by %s on the link of %s: %s", c.Address, c.MAC, c.Interface, effect))
 			if addr, err := netip.ParseAddr(c.Address); err == nil {
+				holder := poolOfHolder(s, addr)
 				if pool, ok := cfg.PoolOf(addr); ok {
-					f.Remedy += ", or " + config.Vacate(pool.Name)
-				} else if holder := poolOfHolder(s, addr); cfg.HasPool(holder) { // it is already excluded
+					f.Remedy += ", or " + cfg.Vacate(pool.Name)
+				} else if pool, _ := cfg.Pool(holder); pool.DHCP != nil {
+					f.Remedy += ", or " + cfg.Vacate(holder)
+				} else if cfg.HasPool(holder) { // it is already excluded
 					f.Remedy += ", or " + config.Renumber(holder)
 				}
 			}

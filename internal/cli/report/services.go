@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -46,6 +47,9 @@ func (c *counter) count(svc *corev1.Service) {
 	c.Services.Total++
 	name, before := serviceObject(svc).key(), len(c.waiting)
 	held := c.addresses(svc)
+	if !c.observes && lacksLease(svc) {
+		c.wait(leaseFinding(svc))
+	}
 	announced, works, reached := 0, 0, 0 // addresses
 	for _, h := range held {
 		if f := c.unannounced(svc, h); f != nil {
@@ -100,6 +104,7 @@ func (c *counter) addresses(svc *corev1.Service) []service.Held {
 	case allocated == nil:
 		p := problem.NotConsidered
 		c.wait(found(p, serviceObject(svc), p.Meaning).since(svc.CreationTimestamp.Time))
+	case allocated.Reason == string(ipam.WaitingForDHCP) && lacksLease(svc): // see leaseFinding
 	case allocated.Status != metav1.ConditionTrue:
 		f := found(problem.Unassigned.Of(allocated.Reason), serviceObject(svc), allocated.Message)
 		f.cause.subject = svc.Annotations[service.AnnotationAddressPool]
@@ -111,6 +116,23 @@ func (c *counter) addresses(svc *corev1.Service) []service.Held {
 		c.Services.Addressed++
 	}
 	return service.GivenTo(svc)
+}
+
+// leaseFinding returns why the DHCP server does not grant or renew the lease of a Service. It is an error only if the
+// Service has no address.
+func leaseFinding(svc *corev1.Service) Finding {
+	leased := service.Leased(svc)
+	p := problem.NotLeased.Of(leased.Reason)
+	if len(service.GivenTo(svc)) == 0 {
+		p.Severity, p.Affects = problem.Error, problem.TheService
+	}
+	f := found(p, serviceObject(svc), strings.TrimSuffix(leased.Message, ": "+p.Remedy))
+	return f.since(leased.LastTransitionTime.Time)
+}
+
+func lacksLease(svc *corev1.Service) bool {
+	c := service.Leased(svc)
+	return c != nil && c.Status == metav1.ConditionFalse
 }
 
 // unannounced returns why an address is not announced, or nil if it is. If the controllers only observe, it is enough

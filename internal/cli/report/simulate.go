@@ -259,6 +259,7 @@ func (s *Snapshot) applied(r config.Resources) config.Resources {
 		Pools: merge(s, old.Pools, r.Pools), L2Advertisements: merge(s, old.L2Advertisements, r.L2Advertisements),
 		BGPAdvertisements: merge(s, old.BGPAdvertisements, r.BGPAdvertisements), BGPPeers: merge(s, old.BGPPeers, r.BGPPeers),
 		BFDProfiles: merge(s, old.BFDProfiles, r.BFDProfiles), Communities: merge(s, old.Communities, r.Communities),
+		FromConfigMap: old.FromConfigMap,
 	}
 }
 

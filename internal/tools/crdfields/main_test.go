@@ -22,7 +22,7 @@ func TestConfigurationPageNeedsATableForEachKind(t *testing.T) {
 		t.Fatalf("the page was not filled: %v", err)
 	}
 	for _, want := range []string{
-		"| `spec.addresses` | list of strings | required | 1 to 1024 entries |",
+		"| `spec.addresses` | list of strings |  | 1 to 1024 entries |",
 		"| `spec.autoAssign` | boolean | `true` |",
 		"| `spec.serviceAllocation.namespaceSelectors` | list of label selectors |",
 		"| `spec.preferredNodeSelectors[].weight` | integer | required | 1 to 100 |",

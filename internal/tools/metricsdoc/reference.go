@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/controller"
+	"heraldlb.io/herald/internal/dhcp"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
@@ -63,6 +64,7 @@ func Of(program string) ([]Metric, error) {
 		layer2.New(layer2.Config{}, logger, reg)
 		gossip.New(gossip.Config{Node: "n1"}, logger, reg)
 		ping.New(logger, reg)
+		dhcp.New(logger, reg)
 		agent.NewClient("", logger, reg)
 		kubeproxy.New(kubeproxy.Target{}, netip.IPv4Unspecified(), 0, logger, reg)
 		routers := bgp.New(netip.IPv4Unspecified(), logger, reg)

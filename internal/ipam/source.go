@@ -1,0 +1,179 @@
+package ipam
+
+import (
+	"net/netip"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"heraldlb.io/herald/internal/service"
+)
+
+// This file contains the pools that have a source, such as a DHCP server, instead of a list of addresses. If such a pool
+// is selected for a Service, the Service places an order and waits. The order counts for the pool's limit and for the
+// quota as an address does. The caller reads Orders, asks the source, and passes its answer to Supply. Meanwhile the
+// Service keeps the addresses that it has.
+
+// Order is a request for one IPv4 address from the source of a pool.
+type Order struct {
+	Pool string
+	// Services are the one that placed the order, and then those that will share its address.
+	Services []types.NamespacedName
+}
+
+// Supplied is an address from the source of a pool, and the Services that hold it and want to keep it.
+type Supplied struct {
+	Lease
+	Services []types.NamespacedName
+}
+
+// Orders returns the open orders, in the order in which their Services are served.
+func (a *Allocator) Orders() (all []Order) {
+	if !a.pools.sourced {
+		return nil
+	}
+	joined := map[types.NamespacedName][]types.NamespacedName{}
+	a.waiting.byTurn.Ascend(func(w *waiter) bool {
+		if w.ordered != nil {
+			all = append(all, Order{w.ordered.Name, []types.NamespacedName{w.request.Key}})
+		}
+		joined[w.joins] = append(joined[w.joins], w.request.Key)
+		return true
+	})
+	for i, o := range all {
+		all[i].Services = append(o.Services, joined[o.Services[0]]...)
+	}
+	return all
+}
+
+// Supplied returns the addresses from sources that Services want to keep, in ascending order.
+func (a *Allocator) Supplied() (all []Supplied) {
+	if !a.pools.sourced {
+		return nil
+	}
+	for _, t := range a.allocations {
+		if holders := t.keepers(); t.supplied() && len(holders) > 0 {
+			one := Supplied{Lease: Lease{t.addr, t.pool.Name}}
+			for _, h := range holders {
+				one.Services = append(one.Services, h.key)
+			}
+			all = append(all, one)
+		}
+	}
+	slices.SortFunc(all, func(x, y Supplied) int { return x.Addr.Compare(y.Addr) })
+	return all
+}
+
+// Obstacle returns why an address from a source cannot be assigned, as a clause, or an empty text.
+func (a *Allocator) Obstacle(addr netip.Addr) string {
+	switch {
+	case !addr.Is4() || !addr.IsGlobalUnicast():
+		return "Services cannot use it"
+	case len(a.users.of[addr]) > 0:
+		return "it is used by " + a.users.of[addr][0].Name
+	case a.allocations[addr] != nil:
+		return "it is held by Service " + a.allocations[addr].holders[0].key.String()
+	case a.pools.of(addr) != nil:
+		return "it belongs to pool " + a.pools.of(addr).Name
+	}
+	return ""
+}
+
+// Supply fills the order that a Service has placed. It returns false if there is none, or if the address has an Obstacle.
+func (a *Allocator) Supply(key types.NamespacedName, addr netip.Addr) (Result, bool) {
+	w := a.waiting.all[key]
+	if w == nil || w.ordered == nil || a.Obstacle(addr) != "" {
+		return Result{}, false
+	}
+	return a.allocate(w.again(), Lease{addr, w.ordered.Name}), true
+}
+
+// Replace moves the holders of an address from a source to the one that the source has granted instead, and returns
+// them. The caller must call Allocate for them. Nothing moves if the new address has an Obstacle.
+func (a *Allocator) Replace(old, now netip.Addr) (moved []types.NamespacedName) {
+	t := a.allocations[old]
+	if t == nil || !t.supplied() || len(t.keepers()) == 0 || a.Obstacle(now) != "" {
+		return nil
+	}
+	t.revoked = true
+	next := a.newAllocation(now, t.pool)
+	for _, h := range t.keepers() {
+		a.startRelease(h, ipv4)
+		a.addHolder(next, h)
+		moved = append(moved, h.key)
+	}
+	return moved
+}
+
+// supplied reports whether the address is from the source of its pool.
+func (t *allocation) supplied() bool { return t.owner == t.pool && t.pool.source != "" }
+
+// keepers returns the holders that are not releasing the address.
+func (t *allocation) keepers() []*holder {
+	return slices.DeleteFunc(slices.Clone(t.holders), func(h *holder) bool { return h.leases[t.family()] != t })
+}
+
+// ownerOf returns the pool that contains an address, or whose source has supplied it; nil if there is none.
+func (a *assignments) ownerOf(addr netip.Addr) *pool {
+	if t := a.allocations[addr]; t != nil && !t.revoked {
+		return t.owner
+	}
+	return a.pools.of(addr)
+}
+
+// awaited reports whether the source of a pool has to supply the selected address first.
+func (one pick) awaited() bool {
+	return one.pool != nil && one.pool.source != "" && one.shared == nil && !one.addr.IsValid()
+}
+
+// sharedOrder selects an order whose address the Service will share, or only one of within unless that is nil.
+func (s *selection) sharedOrder(f family, within *pool) (found pick) {
+	if f != ipv4 || !s.pools.sourced || s.req.Sharing.Key == "" {
+		return found
+	}
+	s.waiting.byTurn.Ascend(func(w *waiter) bool {
+		suits := w.ordered != nil && s.choice.has(w.ordered) && (within == nil || within == w.ordered)
+		if theirs := &w.request.Sharing; suits && theirs.With(&s.req.Sharing) && theirs.SamePods(&s.req.Sharing) {
+			found = pick{pool: w.ordered, joins: w.request.Key}
+		}
+		return found.pool == nil
+	})
+	return found
+}
+
+// await lets a waiting Service place an order for the selected address, or wait for that of another Service.
+func (a *assignments) await(w *waiter, one pick) {
+	if w.joins = one.joins; w.joins.Name != "" {
+		return
+	}
+	w.ordered = one.pool
+	a.countOrder(w, 1)
+	if w.request.Sharing.Key != "" {
+		a.waiting.retry() // other Services may share it
+	}
+}
+
+// cancelOrder cancels the order that a waiting Service has placed, if any.
+func (a *assignments) cancelOrder(w *waiter) {
+	if w.ordered == nil {
+		return
+	}
+	a.countOrder(w, -1)
+	w.ordered = nil
+	for _, other := range a.waiting.all {
+		other.stale = other.stale || other.joins == w.request.Key
+	}
+	a.waiting.retry()
+}
+
+func (a *assignments) countOrder(w *waiter, n int) {
+	w.ordered.orders += n
+	a.namespaces.charge(w.ordered, w.request.Key.Namespace, n)
+	a.updatePool(w.ordered, ipv4)
+}
+
+// waitingFor returns the refusal of a Service that waits for the source of a pool.
+func waitingFor(p *pool) *service.Refusal {
+	const format = "waiting for an IPv4 address of pool %s, which gets its addresses from %s"
+	return refuse(service.Reason("WaitingFor"+p.source), format, p.Name, p.source)
+}
