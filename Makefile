@@ -80,7 +80,7 @@ test: ## test the code, and speakers on hosts (root, or many tests are skipped)
 .PHONY: check
 check: build images-host ## run what CI runs beside `make test`: lint race fuzz e2e histories situations (root)
 	@bin/lab tools --network flannel # no test measures anything while these are built
-	@.ci/test lint race fuzz e2e-demo e2e-light e2e-timers e2e-containers histories-fixed situations-serial situations-parallel
+	@.ci/test lint race fuzz e2e-demo e2e-light e2e-timers e2e-dhcp e2e-containers histories-fixed situations-serial situations-parallel
 
 # gotestsum runs `go test`: it says each package or test when it is done, and what failed once more at the end.
 GOTEST := $(GO) tool gotestsum --hide-summary=skipped --format-hide-empty-pkg
@@ -168,7 +168,7 @@ vulnerabilities: ## look for known vulnerabilities in what the programs call (as
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(GOVULNCHECK_FLAGS) ./controller ./speaker ./heraldctl
 
 # What needs a cluster, or hosts of its own.
-CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/networks|/kubeadm|/histories)?
+CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/networks|/kubeadm|/histories|/dhcp)?
 # What needs programs or libraries that are built or installed for it alone: helm, promtool, Chromium, Kubernetes' validation, images.
 TOOLS = charts|config/crd|config/monitoring|e2etest/browser|internal/tools/oci/mk(images|release)
 UNIT = $$($(GO) list ./... | grep -v -x -E 'heraldlb.io/herald/($(CLUSTER))')
@@ -208,7 +208,7 @@ networks: ## test speakers on hosts with two networks, without a cluster, during
 
 .PHONY: e2e
 e2e: build images-host ## run end-to-end tests on a real cluster on this machine, and the demo (root)
-	@$(MAKE) --no-print-directory -k e2e-demo e2e-light e2e-timers e2e-containers
+	@$(MAKE) --no-print-directory -k e2e-demo e2e-light e2e-timers e2e-dhcp e2e-containers
 
 .PHONY: e2e-demo
 e2e-demo:
@@ -221,6 +221,11 @@ e2e-light e2e-timers e2e-containers: e2e-%:
 	HERALD_LAB=$(addsuffix -$*,$(HERALD_LAB)) $(GOTEST) --format testname -- -vet=off -count=1 -timeout 25m ./e2etest -part=$*
 	$(if $(filter light,$*),HERALD_LAB=$(addsuffix -nine,$(HERALD_LAB)) $(GOTEST) --format testname -- -vet=off -count=1 -timeout 10m ./e2etest \
 		-light -nodes 9 -run '^TestSteeringInALargerCluster$$')
+
+# Each test has a light lab of its own, and mostly waits.
+.PHONY: e2e-dhcp
+e2e-dhcp:
+	$(GOTEST) --format testname -- -vet=off -count=1 -timeout 15m -parallel 2 ./e2etest/dhcp
 
 # Flags of the test, such as -seeds 1-40 or -new-seeds 30m.
 HISTORIES ?=
@@ -285,6 +290,7 @@ test-long: lifecycle docs migration conformance kubeadm plugins ## run the tests
 	for i in 1 2 3 4 5; do $(GO) test -count=1 -timeout 60m ./internal/bgp ./internal/bgp/bfd; done
 	$(GO) test -count=1 -timeout 60m -run '^TestTheRoutersOfTheDocumentation$$|^TestFullTable' -v ./internal/bgp -watch 90s
 	$(GO) test -count=1 -timeout 60m -parallel 6 ./e2etest/networks -lasts 1m
+	$(GO) test -count=1 -timeout 15m -v ./e2etest/dhcp -kea
 	$(GO) test -count=1 -timeout 60m -run '^TestOnACluster$$' -v ./e2etest/networks -rounds 20
 	$(GO) test -count=1 -timeout 60m -run '^TestOneAddressForTheAPIServers$$' -v ./e2etest/networks -control-plane-rounds 5
 	$(GO) test -count=1 -timeout 60m -run '^TestBusyNodesKeepTheirRoutes$$|^TestPodsOfLiveNodeStayReady$$' -v ./e2etest -busy $(BUSY)

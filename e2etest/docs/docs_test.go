@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"heraldlb.io/herald/e2etest/dhcp/server"
 	"heraldlb.io/herald/e2etest/docs/page"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
@@ -113,7 +114,7 @@ func (s step) commands() int {
 	return n
 }
 
-// workspace is the environment of a reader: the lab, a checkout, and the programs that pages use.
+// workspace is the environment of a reader: the lab with a DHCP server, a checkout, and the programs that pages use.
 type workspace struct {
 	root     string
 	lab      *lab.Lab
@@ -139,6 +140,11 @@ func newWorkspace(t *testing.T, root string) *workspace {
 		d.lab = install.Own(t, root, "docs", lab.Options{}, web).Lab
 	}
 	if err != nil {
+		t.Fatal(err)
+	}
+	dnsmasq := server.New(d.lab, t.TempDir(), server.Config{})
+	t.Cleanup(dnsmasq.Stop)
+	if err := dnsmasq.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
 	kubectl := d.lab.KubectlCommand(ctx).Args[1]
