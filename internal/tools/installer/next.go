@@ -16,6 +16,9 @@ import (
 // poolFile is where the installer writes its suggestion of a first pool.
 const poolFile = "dist/pool.yaml"
 
+// dhcpSample is a pool with DHCP and its advertisement.
+const dhcpSample = "config/samples/dhcp.yaml"
+
 // advise prints the next step in a cluster with Herald. If it has no pool, advise suggests one in a file.
 func advise(s *report.Snapshot, kubeContext, file string, out io.Writer) error {
 	var contextFlag string
@@ -56,6 +59,10 @@ func advise(s *report.Snapshot, kubeContext, file string, out io.Writer) error {
 	}
 	fmt.Fprintf(out, "Herald cannot know whether they are free. Edit %s if other hosts use them or a DHCP server assigns them, then run:\n"+
 		"  kubectl%s apply -f %[1]s\n", file, contextFlag)
+	if !s.FromConfigMap {
+		fmt.Fprintf(out, "If you do not know which addresses are free, let your DHCP server choose them instead (docs/dhcp.md):\n"+
+			"  kubectl%s apply -f %s\n", contextFlag, dhcpSample)
+	}
 	return nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
+
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cli/report"
 )
@@ -56,5 +58,21 @@ func TestSuggestionIsValidAndReplacesNoEdit(t *testing.T) {
 	}
 	if second := suggest("198.51.100.11"); second != first {
 		t.Errorf("the file was replaced with\n%s", second)
+	}
+}
+
+func TestDHCPIsOfferedWhereItWorks(t *testing.T) {
+	sample, err := os.ReadFile(filepath.Join("..", "..", "..", dhcpSample))
+	if problems := report.Validate(map[string]string{dhcpSample: string(sample)}); err != nil || len(problems) > 0 {
+		t.Fatalf("%s: %v %v", dhcpSample, err, problems)
+	}
+	for _, configMap := range []bool{false, true} {
+		s := clusterIn("", "192.0.2.11")
+		s.FromConfigMap, s.Deployment = configMap, &appsv1.Deployment{}
+		var out strings.Builder
+		err := advise(s, "", filepath.Join(t.TempDir(), "pool.yaml"), &out)
+		if err != nil || strings.Contains(out.String(), "kubectl apply -f "+dhcpSample) == configMap {
+			t.Errorf("with a ConfigMap: %v; it printed %s%v", configMap, out.String(), err)
+		}
 	}
 }
