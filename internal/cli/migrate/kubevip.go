@@ -31,8 +31,8 @@ var kubeVIP = Product{
 		{from: "kube-vip.io/loadbalancerIPs", to: service.AnnotationAddresses, convert: withoutDHCP, note: "with heraldlb.io/allow-shared-ip where several Services have the address"},
 	}, unconverted(NoEqual, "write an L2Advertisement with serviceSelectors and interfaces", "kube-vip.io/serviceInterface", "kube-vip.io/serviceVLAN"), []rule{
 		{from: "kube-vip.io/ignore", level: NoEqual, note: "a Service that Herald is to leave alone has another spec.loadBalancerClass"},
-		{from: "kube-vip.io/loadbalancerHostname", level: NoEqual, note: "Herald does not support DHCP: give the Service an address of a pool"},
-		{from: "kube-vip.io/requestedIP", level: NoEqual, note: "Herald does not support DHCP: give the Service an address of a pool"},
+		{from: "kube-vip.io/loadbalancerHostname", level: NoEqual, note: "spec.dhcp.hostname of a pool sets the host names of all its leases"},
+		{from: "kube-vip.io/requestedIP", level: NoEqual, note: "reserve the address in the DHCP server for the MAC address of the Service's new lease"},
 		{from: "kube-vip.io/egress", level: Check, note: "supported as it is, where the steering container works. UDP servers call from the port of their Service if it has one pod"},
 		{from: "kube-vip.io/egress-ipv6", level: NotNeeded, note: "pods use the Service's addresses of both families"},
 		{from: "kube-vip.io/egress-internal", level: NotNeeded, note: "Herald always uses nftables"},
@@ -203,7 +203,7 @@ func (c *conversion) kubeVIPAddresses(s *source, e entry) any {
 	for one := range strings.SplitSeq(e.value, ",") {
 		one = strings.TrimSpace(one)
 		if one == "0.0.0.0/32" {
-			f.report(Refused, "Herald does not support DHCP: write an IPAddressPool with addresses that the server leaves alone")
+			f.report(Refused, "leases are not carried over: write an IPAddressPool with spec.dhcp, whose Services get new ones")
 			return nil
 		}
 		addresses := f.prefix(one)
@@ -228,7 +228,7 @@ func withoutEnds(entry any) any {
 // withoutDHCP omits addresses that mean a request to a DHCP server.
 func withoutDHCP(f *field) any {
 	if value, _ := f.value.(string); value == "0.0.0.0" || value == "::" {
-		f.report(NoEqual, "its address comes from a DHCP server, which Herald does not support: it gets an address of a pool")
+		f.report(NoEqual, "its lease is not carried over: it gets another address, from DHCP if a pool has spec.dhcp")
 		return nil
 	}
 	return f.value

@@ -80,7 +80,7 @@ func (c *conversion) loadBalancer(s *source) (loadBalancer, bool) {
 			"the class %s is immutable: recreate the Service without it, or run Herald with --lb-class=%[1]s, which then serves no other", *class)
 	}
 	if c.product.Name == kubeVIPName && svc.Spec.LoadBalancerIP == "0.0.0.0" {
-		c.report(s, s.node.Line, "spec.loadBalancerIP", Check, "0.0.0.0 asked kube-vip for an address of a DHCP server: remove it, since no pool has it")
+		c.report(s, s.node.Line, "spec.loadBalancerIP", Check, "0.0.0.0 asked kube-vip for an address of a DHCP server: remove it, and use a pool with spec.dhcp")
 	}
 	return b, true
 }
