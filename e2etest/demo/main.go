@@ -64,7 +64,8 @@ func run(ctx context.Context, name string, containers bool) error {
 	}
 	show := &show{lab: l, root: root}
 	for _, part := range []func(context.Context) error{
-		show.install, show.clusterIP, show.nodePort, show.loadBalancer, show.dhcp, show.steering, show.failover, show.routers,
+		show.install, show.clusterIP, show.nodePort, show.loadBalancer, show.dhcp,
+		show.steering, show.failover, show.routers,
 	} {
 		if err := part(ctx); err != nil {
 			if ctx.Err() != nil { // Ctrl-C: remove the lab

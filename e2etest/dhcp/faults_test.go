@@ -66,9 +66,7 @@ func (o *office) snoop() {
 	const chaddr = "@th,288,48"
 	rules := "add table ip switch; add chain ip switch in { type filter hook input priority 0; }; " +
 		"add rule ip switch in udp dport 67 " + chaddr + " != { " + strings.Join(nodes, ", ") + " } drop"
-	if out, err := o.Lab.Command(o.t.Context(), lab.Router, "nft", rules).CombinedOutput(); err != nil {
-		o.t.Fatalf("%v: %s", err, out)
-	}
+	o.onRouter("nft", rules)
 }
 
 // wrongServer grants the address that a test names for each host name.
@@ -102,14 +100,16 @@ func (w *wrongServer) handle(conn net.PacketConn, _ net.Addr, m *dhcpv4.DHCPv4) 
 	reply, err := dhcpv4.NewReplyFromRequest(m, dhcpv4.WithMessageType(kind), dhcpv4.WithYourIP(offer.AsSlice()),
 		dhcpv4.WithOption(dhcpv4.OptServerIdentifier(w.self.AsSlice())), dhcpv4.WithLeaseTime(3600))
 	if err == nil {
-		_, _ = conn.WriteTo(reply.ToBytes(), &net.UDPAddr{IP: net.IPv4bcast, Port: dhcpv4.ClientPort}) // the client asks again
+		all := &net.UDPAddr{IP: net.IPv4bcast, Port: dhcpv4.ClientPort}
+		_, _ = conn.WriteTo(reply.ToBytes(), all) // the client asks again
 	}
 }
 
 // serveWrongly starts a wrongServer on the lab's client, so that it is not the gateway.
 func (o *office) serveWrongly(offers map[string]netip.Addr) *wrongServer {
 	w := &wrongServer{
-		self: o.Lab.Host(lab.Client).IPv4, offers: offers, requested: map[netip.Addr]bool{}, declined: map[netip.Addr]bool{},
+		self: o.Lab.Host(lab.Client).IPv4, offers: offers,
+		requested: map[netip.Addr]bool{}, declined: map[netip.Addr]bool{},
 	}
 	var s *server4.Server
 	o.check(o.Lab.InNet(lab.Client, func() (err error) {
@@ -132,9 +132,7 @@ func TestWrongOffersHarmNothing(t *testing.T) {
 	o.check(o.Lab.Apply(t.Context(), []byte(`---
 {apiVersion: v1, kind: Service, metadata: {name: external, namespace: default},
  spec: {externalIPs: [192.0.2.70], ports: [{port: 80}]}}`)))
-	if out, err := o.Lab.Command(t.Context(), lab.Router, "ip", "address", "add", "192.0.2.80/24", "dev", "eth0").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	o.onRouter("ip", "address", "add", "192.0.2.80/24", "dev", "eth0")
 	wrong := []struct {
 		name      string
 		offer     netip.Addr

@@ -80,7 +80,8 @@ func (s *story) bootNodes() {
 			client, err = nclient4.New("eth0")
 			return err
 		}))
-		_, err := client.Request(s.t.Context(), dhcpv4.WithBroadcast(true), dhcpv4.WithLeaseTime(uint32(server.NodeLease.Seconds())))
+		long := dhcpv4.WithLeaseTime(uint32(server.NodeLease.Seconds()))
+		_, err := client.Request(s.t.Context(), dhcpv4.WithBroadcast(true), long)
 		client.Close()
 		s.check(err)
 		mac := s.Lab.Host(node).MAC.String()
@@ -170,9 +171,8 @@ func (s *story) isUnharmed(after string) {
 		}
 		return nil
 	})
-	neighbors, err := s.Lab.Command(s.t.Context(), lab.Router, "ip", "neighbour").Output()
-	if err != nil || strings.Contains(string(neighbors), s.web.mac) {
-		s.t.Fatalf("%s: the router must not learn %s: %s%v", after, s.web.mac, neighbors, err)
+	if neighbors := s.onRouter("ip", "neighbour"); strings.Contains(neighbors, s.web.mac) {
+		s.t.Fatalf("%s: the router must not learn %s: %s", after, s.web.mac, neighbors)
 	}
 }
 

@@ -103,6 +103,16 @@ func (o *office) apply(kind, name, spec string) {
 	o.check(o.Lab.Apply(o.t.Context(), fmt.Appendf(nil, format, kind, name, spec)))
 }
 
+// onRouter runs a command on the router, and returns its output.
+func (o *office) onRouter(name string, args ...string) string {
+	o.t.Helper()
+	out, err := o.Lab.Command(o.t.Context(), lab.Router, name, args...).CombinedOutput()
+	if err != nil {
+		o.t.Fatalf("%s: %v: %s", name, err, out)
+	}
+	return string(out)
+}
+
 // manifestOf returns a Service with an IPv4 address for the test application.
 func manifestOf(name string, annotations map[string]string) []byte {
 	return app.Service{

@@ -81,33 +81,30 @@ func (u Unpacked) Command(dir string, args ...string) []string {
 
 // Router returns BIRD 2.
 func (c Cache) Router(ctx context.Context) (Unpacked, error) {
-	return c.unpacked(ctx, "bird2", "usr/sbin/bird")
+	return c.unpacked(ctx, "bird2", "usr/sbin/bird", "--version")
 }
 
 // Keepalived returns keepalived, with which benchmarks compare Herald.
 func (c Cache) Keepalived(ctx context.Context) (Unpacked, error) {
-	return c.unpacked(ctx, "keepalived", "usr/sbin/keepalived")
+	return c.unpacked(ctx, "keepalived", "usr/sbin/keepalived", "--version")
 }
 
 // Dnsmasq returns dnsmasq, the DHCP and DNS server of many routers.
 func (c Cache) Dnsmasq(ctx context.Context) (Unpacked, error) {
-	return c.unpacked(ctx, "dnsmasq-base", "usr/sbin/dnsmasq")
+	return c.unpacked(ctx, "dnsmasq-base", "usr/sbin/dnsmasq", "--version")
 }
 
 // Kea returns ISC's DHCP server Kea.
 func (c Cache) Kea(ctx context.Context) (Unpacked, error) {
-	return c.unpacked(ctx, "kea-dhcp4-server", "usr/sbin/kea-dhcp4")
+	return c.unpacked(ctx, "kea-dhcp4-server", "usr/sbin/kea-dhcp4", "-v")
 }
 
 // unpacked returns a program of a package. Libraries that the machine has are not unpacked. If the machine has lost one
 // of them since, the program no longer starts, and the package is unpacked again.
-func (c Cache) unpacked(ctx context.Context, pkg, program string) (Unpacked, error) {
+func (c Cache) unpacked(ctx context.Context, pkg, program, versionFlag string) (Unpacked, error) {
 	in := func(dir string) Unpacked { return Unpacked{filepath.Join(dir, program), libraryPath(dir)} }
 	dir, err := c.ensure(ctx, pkg, pkg+"-v1", func(dir string) error { return c.unpack(ctx, pkg, dir) }, func(dir string) error {
-		version := in(dir).Command(dir, "-v")
-		if pkg != "kea-dhcp4-server" { // which has no long options
-			version = in(dir).Command(dir, "--version")
-		}
+		version := in(dir).Command(dir, versionFlag)
 		if out, err := exec.CommandContext(ctx, version[0], version[1:]...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w: %s", program, err, bytes.TrimSpace(out))
 		}

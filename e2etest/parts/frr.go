@@ -14,7 +14,7 @@ type FRR struct{ bfdd Unpacked }
 
 // FRR returns FRRouting.
 func (c Cache) FRR(ctx context.Context) (FRR, error) {
-	bfdd, err := c.unpacked(ctx, "frr", "usr/lib/frr/bfdd")
+	bfdd, err := c.unpacked(ctx, "frr", "usr/lib/frr/bfdd", "--version")
 	return FRR{bfdd}, err
 }
 

@@ -24,7 +24,8 @@ const AnnotationRenumber = "heraldlb.io/renumber"
 // Vacate says how a user moves the Services of a pool away from an address that something else uses. They keep it if it is only excluded.
 func (c *Config) Vacate(pool string) string {
 	if p, _ := c.Pool(pool); p.DHCP != nil {
-		return "reserve another address in the DHCP server for the MAC address in the Service's condition heraldlb.io/Leased"
+		return "reserve another address in the DHCP server for the MAC address in the Service's condition " +
+			"heraldlb.io/Leased"
 	}
 	return fmt.Sprintf("exclude the address from IPAddressPool %s and %s", pool, Renumber(pool))
 }
@@ -136,7 +137,8 @@ func (b *builder) pool(p *v1beta1.IPAddressPool) {
 // addresses validates the addresses and exclusions of a pool.
 func (b *builder) addresses(v *validator, p *v1beta1.IPAddressPool, out *Pool) {
 	if len(p.Spec.Addresses) == 0 {
-		v.refuse("spec.addresses", ReasonInvalidAddresses, "the pool has no addresses: add at least one prefix or range, or use spec.dhcp")
+		v.refuse("spec.addresses", ReasonInvalidAddresses,
+			"the pool has no addresses: add at least one prefix or range, or use spec.dhcp")
 	}
 	v.limit("spec.addresses", len(p.Spec.Addresses), maxEntries, "entries")
 	var excluded netipx.IPSetBuilder

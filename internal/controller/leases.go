@@ -15,8 +15,8 @@ import (
 	"heraldlb.io/herald/internal/reports"
 )
 
-// This file fills ipam's orders for pools with DHCP. The controller lists a lease for each order in the status of the pool.
-// A speaker gets it from the server, and reports the address, which the controller checks and assigns.
+// This file fills ipam's orders for pools with DHCP. The controller lists a lease for each order in the status of the
+// pool. A speaker gets it from the server, and reports the address, which the controller checks and assigns.
 //
 //	ordered --address--> in use --Services gone--> unused --keepUnused--> released --releaseTime--> removed
 //	                        ^----Service is back-----'

@@ -108,7 +108,8 @@ func TestServiceFollowsItsLease(t *testing.T) {
 	l.grant(web, "192.0.2.50")
 	l.says("after a grant", web, "192.0.2.50", "leases 192.0.2.50 to MAC address "+mac+" and host name web-default.lan")
 
-	l.report(web, v1beta1.LeaseReport{State: v1beta1.LeaseNoServer, Expires: new(metav1.NewTime(l.facts.now.Add(time.Minute)))})
+	ends := metav1.NewTime(l.facts.now.Add(time.Minute))
+	l.report(web, v1beta1.LeaseReport{State: v1beta1.LeaseNoServer, Expires: &ends})
 	l.says("when the server is away", web, "192.0.2.50", "False NoServer The Service keeps 192.0.2.50")
 	l.report(web, v1beta1.LeaseReport{State: v1beta1.LeaseNoServer}) // a new owner does not know when it ends
 	l.after(l.after(0))
@@ -136,7 +137,8 @@ func sharing(svc *corev1.Service, port int32) *corev1.Service {
 
 func TestServicesThatShareAnAddressShareALease(t *testing.T) {
 	l := newLeasing(t, usualDHCP)
-	a, b, clashes := l.add(sharing(balanced("a", 0), 1)), l.add(sharing(balanced("b", 1), 2)), l.add(sharing(balanced("c", 2), 1))
+	a, b := l.add(sharing(balanced("a", 0), 1)), l.add(sharing(balanced("b", 1), 2))
+	clashes := l.add(sharing(balanced("c", 2), 1))
 	if l.of(a) != l.of(b) || l.of(a) == l.of(clashes) || len(l.sortedLeases()) != 2 {
 		t.Fatalf("the leases are %v", l.leases["lan"].leases)
 	}
@@ -256,7 +258,8 @@ func TestLeasesSurviveTheControllerAndTheirStatus(t *testing.T) {
 	stop()
 	w.EditPool("lan", func(p *v1beta1.IPAddressPool) { p.Spec.DHCP.Hostname = "not valid" })
 	w.start("")
-	w.hasCondition("the pool", w.poolConditions("lan"), config.ConditionAccepted, metav1.ConditionFalse, config.ReasonInvalidValue)
+	w.hasCondition("the pool", w.poolConditions("lan"),
+		config.ConditionAccepted, metav1.ConditionFalse, config.ReasonInvalidValue)
 	lists("192.0.2.50")
 	w.shows("shop", "192.0.2.50 @lan True:AddressAssigned")
 }

@@ -34,7 +34,8 @@ func (l *lease) message(kind dhcpv4.MessageType, options ...dhcpv4.Modifier) *dh
 	m := newMessage(kind, l.mac)
 	m.UpdateOption(dhcpv4.OptClientIdentifier(append([]byte{byte(iana.HWTypeEthernet)}, l.mac[:]...)))
 	if kind == dhcpv4.MessageTypeDiscover || kind == dhcpv4.MessageTypeRequest {
-		m.UpdateOption(dhcpv4.OptParameterRequestList(dhcpv4.OptionSubnetMask, dhcpv4.OptionRouter, dhcpv4.OptionDomainName))
+		m.UpdateOption(dhcpv4.OptParameterRequestList(
+			dhcpv4.OptionSubnetMask, dhcpv4.OptionRouter, dhcpv4.OptionDomainName))
 		if l.Hostname != "" {
 			m.UpdateOption(dhcpv4.OptHostName(l.Hostname))
 		}
@@ -117,8 +118,10 @@ func parseReply(frame []byte) *reply {
 		return nil
 	}
 	r := &reply{
-		id: m.TransactionID, kind: m.MessageType(), client: network.MACFrom(m.ClientHWAddr), sender: network.MACFrom(f.Source),
-		addr: addrOf(m.YourIPAddr), server: addrOf(m.ServerIdentifier()), duration: m.IPAddressLeaseTime(defaultDuration),
+		id: m.TransactionID, kind: m.MessageType(),
+		client: network.MACFrom(m.ClientHWAddr), sender: network.MACFrom(f.Source),
+		addr: addrOf(m.YourIPAddr), server: addrOf(m.ServerIdentifier()),
+		duration: m.IPAddressLeaseTime(defaultDuration),
 	}
 	if !r.addr.Is4() || !r.server.Is4() {
 		return nil

@@ -170,7 +170,8 @@ func (w *wire) send(frame []byte) error {
 }
 
 func frameFrom(m *dhcpv4.DHCPv4) []byte {
-	frame, _ := frameOf(m, network.ParseMAC("02:00:00:00:00:02"), broadcastMAC, broadcast) // it has no VLAN that could be invalid
+	sender := network.ParseMAC("02:00:00:00:00:02")
+	frame, _ := frameOf(m, sender, broadcastMAC, broadcast) // it has no VLAN that could be invalid
 	return frame
 }
 

@@ -108,10 +108,10 @@ func (a *Allocator) setLabels(name string, known bool, set labels.Set) {
 // excludes only if another one is available. If not all addresses are available, a request with AllFamilies gets none; any
 // other gets the available ones. A Service that lacks an address waits: see Serve. Allocate ignores req.Held: see Seat.
 //
-// It prefers a requested address, then the Service's previous address, also from req.Restored. Then it uses the requested pool or else the pools that
-// select the Service, followed by those for any Service, in the order of config.ComparePools. If possible, both families come
-// from the same pool. A Service with a sharing key shares an address of its pool if it may. Otherwise it gets a free one: see
-// stock.
+// It prefers a requested address, then the Service's previous address, also from req.Restored. Then it uses the
+// requested pool or else the pools that select the Service, followed by those for any Service, in the order of
+// config.ComparePools. If possible, both families come from the same pool. A Service with a sharing key shares an
+// address of its pool if it may. Otherwise it gets a free one (see stock), or orders one from the pool's source.
 func (a *Allocator) Allocate(req service.Request) Result { return a.allocate(req, Lease{}) }
 
 // allocate is Allocate. supply is an address for the order that the Service has placed, or the zero Lease.

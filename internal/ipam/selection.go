@@ -302,7 +302,8 @@ func (s *selection) sharable(f family, other pick) (all []pick) {
 		return nil
 	}
 	for _, t := range group.members[f] {
-		if t.owner != t.pool || t.revoked || t.pool.Drain || !s.choice.has(t.pool) || !t.admits(&s.req.Sharing) || s.has(t) || !t.samePods(&s.req.Sharing) || len(s.users.of[t.addr]) > 0 {
+		assignable := t.owner == t.pool && !t.revoked && !t.pool.Drain && len(s.users.of[t.addr]) == 0
+		if !assignable || !s.choice.has(t.pool) || s.has(t) || !t.admits(&s.req.Sharing) || !t.samePods(&s.req.Sharing) {
 			continue
 		}
 		if one := s.share(t); s.fits(one, other) {

@@ -60,8 +60,8 @@ func advise(s *report.Snapshot, kubeContext, file string, out io.Writer) error {
 	fmt.Fprintf(out, "Herald cannot know whether they are free. Edit %s if other hosts use them or a DHCP server assigns them, then run:\n"+
 		"  kubectl%s apply -f %[1]s\n", file, contextFlag)
 	if !s.FromConfigMap {
-		fmt.Fprintf(out, "If you do not know which addresses are free, let your DHCP server choose them instead (docs/dhcp.md):\n"+
-			"  kubectl%s apply -f %s\n", contextFlag, dhcpSample)
+		fmt.Fprintf(out, "If you do not know which addresses are free, "+
+			"let your DHCP server choose them instead (docs/dhcp.md):\n  kubectl%s apply -f %s\n", contextFlag, dhcpSample)
 	}
 	return nil
 }
