@@ -47,6 +47,7 @@ func TestServiceKeepsItsLease(t *testing.T) {
 		do   func()
 	}{
 		{"the first lease", func() {}},
+		{"two Services without pods share a lease", s.shareWithoutPods},
 		{"another Service gets a reservation", s.reserveAnother},
 		{"the server restarts without its leases", s.forget},
 		{"the same with a server that is not authoritative", func() { s.server.Hesitant = true; s.forget() }},
@@ -174,6 +175,28 @@ func (s *story) isUnharmed(after string) {
 	if neighbors := s.onRouter("ip", "neighbour"); strings.Contains(neighbors, s.web.mac) {
 		s.t.Fatalf("%s: the router must not learn %s: %s", after, s.web.mac, neighbors)
 	}
+}
+
+// shareWithoutPods creates two Services at once that share an address, which no node announces.
+func (s *story) shareWithoutPods() {
+	const format = `---
+apiVersion: v1
+kind: Service
+metadata: {name: %s, namespace: default, annotations: {heraldlb.io/allow-shared-ip: dns}}
+spec: {type: LoadBalancer, ipFamilies: [IPv4], selector: {app: dns}, ports: [{port: 53, protocol: %s}]}
+`
+	s.check(s.Lab.Apply(s.t.Context(), fmt.Appendf(nil, format+format, "dns-tcp", "TCP", "dns-udp", "UDP")))
+	tcp, udp := s.await("dns-tcp", 30*time.Second, "Bound", ""), s.await("dns-udp", 30*time.Second, "Bound", "")
+	if tcp != udp {
+		s.t.Fatalf("the Services show %+v and %+v", tcp, udp)
+	}
+	later := time.Now().Add(s.server.Lease)
+	s.within(30*time.Second, func(context.Context) error {
+		if l := s.server.Leases()[tcp.mac]; l.Addr != tcp.addr || !l.Expires.After(later) {
+			return fmt.Errorf("the server has the lease %v, want %v until after %v", l, tcp.addr, later)
+		}
+		return nil
+	})
 }
 
 func (s *story) reserve() {

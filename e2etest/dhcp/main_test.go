@@ -114,9 +114,9 @@ func (o *office) onRouter(name string, args ...string) string {
 }
 
 // manifestOf returns a Service with an IPv4 address for the test application.
-func manifestOf(name string, annotations map[string]string) []byte {
+func manifestOf(name string) []byte {
 	return app.Service{
-		Name: name, Selects: "testapp", Type: "LoadBalancer", Annotations: annotations,
+		Name: name, Selects: "testapp", Type: "LoadBalancer",
 		IPFamilyPolicy: "SingleStack", IPFamilies: []string{"IPv4"}, ExternalTrafficPolicy: "Local",
 	}.Manifest()
 }
@@ -126,7 +126,7 @@ func (o *office) create(names ...string) {
 	o.t.Helper()
 	var all []byte
 	for _, name := range names {
-		all = append(all, manifestOf(name, nil)...)
+		all = append(all, manifestOf(name)...)
 	}
 	o.check(o.Lab.Apply(o.t.Context(), all))
 }
