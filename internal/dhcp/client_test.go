@@ -28,8 +28,8 @@ func TestLeaseIsRenewedAndReleased(t *testing.T) {
 		n.ask(Request{Hostname: "web"})
 		n.sends(time.Second, "DISCOVER", "REQUEST "+mine)
 		first := n.reports("Bound " + mine)
-		if <-n.Changed(); first.Domain != "home.arpa" || n.open != 0 {
-			t.Errorf("the domain is %q, and %d sockets stay open", first.Domain, n.open)
+		if <-n.Changed(); first.Domain != "home.arpa" || n.open.Load() != 0 {
+			t.Errorf("the domain is %q, and %d sockets stay open", first.Domain, n.open.Load())
 		}
 		n.ask(Request{Hostname: "web"})
 		n.sends(2*time.Minute, "REQUEST "+mine, "REQUEST "+mine)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,12 +32,12 @@ var (
 // lan is a Client on a network in memory. It must be used in a bubble of synctest.
 type lan struct {
 	*Client
-	t *testing.T
+	t    *testing.T
+	open atomic.Int32 // sockets
 
 	mu     sync.Mutex
 	server func(m *dhcpv4.DHCPv4) [][]byte // the frames that answer a message; nil for no server
 	sent   []string                        // see spell
-	open   int                             // sockets
 }
 
 func newLAN(t *testing.T) *lan {
@@ -45,9 +46,7 @@ func newLAN(t *testing.T) *lan {
 		if name != eth0.Name {
 			return nil, errors.New("no such network interface")
 		}
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.open++
+		n.open.Add(1)
 		return &wire{lan: n, frames: make(chan []byte, 1000), closed: make(chan struct{})}, nil
 	}
 	t.Cleanup(n.Close)
@@ -133,9 +132,7 @@ func (w *wire) mac() network.MAC    { return eth0.MAC }
 func (w *wire) gateway() netip.Addr { return addr("192.0.2.1") }
 
 func (w *wire) Close() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.open--
+	w.open.Add(-1)
 	close(w.closed)
 	return nil
 }
