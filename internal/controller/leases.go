@@ -45,7 +45,7 @@ type lease struct {
 	services []*serviceState // that hold the address or wait for it; the first one gives the lease its names
 	ordered  bool            // they wait
 
-	report     reports.Lease // the last one; it has no State if there is none
+	report     reports.Lease // the last one; its State is empty without a report
 	unreported time.Time     // since when no speaker has had a report; zero while one has
 }
 

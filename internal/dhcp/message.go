@@ -138,6 +138,6 @@ func parseReply(frame []byte) *reply {
 }
 
 func addrOf(ip net.IP) netip.Addr {
-	addr, _ := netip.AddrFromSlice(ip) // the zero Addr if there is none
+	addr, _ := netip.AddrFromSlice(ip) // nil becomes the zero Addr
 	return addr.Unmap()
 }

@@ -79,7 +79,8 @@ func (a *Allocator) Obstacle(addr netip.Addr) string {
 	return ""
 }
 
-// Supply fills the order that a Service has placed. It returns false if there is none, or if the address has an Obstacle.
+// Supply fills the order that a Service has placed. It returns false if the Service has no order, or if the address
+// has an Obstacle.
 func (a *Allocator) Supply(key types.NamespacedName, addr netip.Addr) (Result, bool) {
 	w := a.waiting.all[key]
 	if w == nil || w.ordered == nil || a.Obstacle(addr) != "" {
@@ -113,7 +114,7 @@ func (t *allocation) keepers() []*holder {
 	return slices.DeleteFunc(slices.Clone(t.holders), func(h *holder) bool { return h.leases[t.family()] != t })
 }
 
-// ownerOf returns the pool that contains an address, or whose source has supplied it; nil if there is none.
+// ownerOf returns the pool that contains an address, or whose source has supplied it, or else nil.
 func (a *assignments) ownerOf(addr netip.Addr) *pool {
 	if t := a.allocations[addr]; t != nil && !t.revoked {
 		return t.owner

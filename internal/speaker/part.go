@@ -27,7 +27,7 @@ type part interface {
 	// nil. The loop asks once, after the drivers have been attached.
 	wakeup() (changed <-chan struct{}, woken func())
 
-	// read takes in what must be known before this node publishes its health and before any part is updated. The loop
+	// read reads what must be known before this node publishes its health and before any part is updated. The loop
 	// has set only c.News by then. It also calls read once when the speaker stops, without an update.
 	read(c *changes)
 	// update reacts to the changes. It returns when to call it again although nothing happens; zero for never.

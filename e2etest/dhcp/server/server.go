@@ -113,7 +113,7 @@ func (s *Server) Forget() error {
 
 // Log returns what the server has logged so far.
 func (s *Server) Log() string {
-	text, _ := os.ReadFile(s.path("log")) // there is none before the first start
+	text, _ := os.ReadFile(s.path("log")) // the file does not exist before the first start
 	return string(text)
 }
 
