@@ -3,6 +3,7 @@ package cli
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -48,10 +49,9 @@ func TestCleanupRemovesOnlyWhatHeraldWrote(t *testing.T) {
 	}
 
 	api.Delete("pods", "herald-system", "herald-speaker-x2x3z")
-	conflicts := 2 // another client changes the Service
+	var patches atomic.Int32 // another client changes the Service before the first two
 	api.Fault(func(r *http.Request) int {
-		if r.Method == http.MethodPatch && strings.Contains(r.URL.Path, "/services/web/") && conflicts > 0 {
-			conflicts--
+		if r.Method == http.MethodPatch && strings.Contains(r.URL.Path, "/services/web/") && patches.Add(1) <= 2 {
 			return http.StatusConflict
 		}
 		return 0

@@ -224,14 +224,16 @@ func TestFieldRemovedByAdmissionPolicyIsReported(t *testing.T) {
 func TestServiceWithRevertedAnnotationsStaysServed(t *testing.T) {
 	w := newWorld(t)
 	w.pool("lan", "192.0.2.0/24")
-	served := true
+	var withdrawn atomic.Bool
 	w.Written(func(r *http.Request) {
 		if r.Method != http.MethodPatch || !strings.Contains(r.URL.Path, "/services/") {
 			return
 		}
 		w.EditService("web", "a", func(svc *corev1.Service) {
 			svc.Annotations[service.AnnotationAllocated], svc.Annotations[service.AnnotationPool] = "192.0.2.170", "old"
-			served = served && len(service.GivenTo(svc)) == 1
+			if len(service.GivenTo(svc)) != 1 {
+				withdrawn.Store(true)
+			}
 		})
 	})
 	w.start("")
@@ -243,7 +245,7 @@ func TestServiceWithRevertedAnnotationsStaysServed(t *testing.T) {
 	}
 	w.EditService("web", "a", func(svc *corev1.Service) { svc.Annotations[service.AnnotationAddresses] = "192.0.2.7" })
 	kubetest.Eventually(t, "it has the address that it asks for", func() bool { return cmpIngress(w.Service("web", "a")) == "192.0.2.7" })
-	if !served {
+	if withdrawn.Load() {
 		t.Error("speakers would have withdrawn the address meanwhile")
 	}
 }

@@ -158,7 +158,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // Fault makes the server call f for every request from now on. If f returns a status other than 0, the server responds
-// with it and does nothing else. A nil f ends this.
+// with it and does nothing else. A nil f ends this. f runs on the server's goroutines, concurrently with the test.
 func (s *Server) Fault(f func(*http.Request) int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,6 +166,7 @@ func (s *Server) Fault(f func(*http.Request) int) {
 }
 
 // Written makes the server call f after each write, before it responds. A nil f ends this. Earlier functions have returned then.
+// f runs on the server's goroutines, and may still run when the test sees the write.
 func (s *Server) Written(f func(*http.Request)) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
