@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"go4.org/netipx"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"heraldlb.io/herald/api/v1beta1"
 )
@@ -30,7 +31,7 @@ func (p Pool) Source() (name string, limit int) {
 const (
 	defaultMaxLeases = 20
 	defaultHostname  = "{name}-{namespace}"
-	maxLabel         = 63 // RFC 1035, 2.3.4
+	maxLabel         = validation.DNS1123LabelMaxLength
 )
 
 var hostnamePattern = regexp.MustCompile(`^([a-z0-9]|\{name\}|\{namespace\})(-*([a-z0-9]|\{name\}|\{namespace\}))*$`)

@@ -109,8 +109,8 @@ func (s *speakers) subnets() (all []netip.Prefix) {
 	if s == nil {
 		return nil
 	}
-	for _, obj := range s.speakers.GetStore().List() {
-		all = append(all, subnetsOf(obj.(*v1beta1.Speaker))...)
+	for _, speaker := range s.all() {
+		all = append(all, subnetsOf(speaker)...)
 	}
 	return all
 }
@@ -140,8 +140,8 @@ func (s *speakers) await(ctx context.Context) {
 
 // reported reports whether any speaker has written its status.
 func (s *speakers) reported() bool {
-	return slices.ContainsFunc(s.speakers.GetStore().List(), func(obj any) bool {
-		status := obj.(*v1beta1.Speaker).Status
+	return slices.ContainsFunc(s.all(), func(speaker *v1beta1.Speaker) bool {
+		status := speaker.Status
 		return len(status.Interfaces)+len(status.Conditions)+len(status.Sessions) > 0
 	})
 }

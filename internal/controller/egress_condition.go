@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
@@ -22,8 +21,7 @@ func (c *Controller) updateEgress() {
 		return
 	}
 	reports := map[types.NamespacedName]map[string][]string{} // the nodes by problem
-	for _, obj := range c.speakers.speakers.GetStore().List() {
-		speaker := obj.(*v1beta1.Speaker)
+	for _, speaker := range c.speakers.all() {
 		for _, r := range speaker.Status.Egress {
 			key := types.NamespacedName{Namespace: r.Namespace, Name: r.Name}
 			if reports[key] == nil {

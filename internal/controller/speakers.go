@@ -341,8 +341,7 @@ func (s *speakers) peerProblems() map[queueKey][]config.Problem {
 		return nil
 	}
 	nodes := map[config.Problem][]string{}
-	for _, obj := range s.speakers.GetStore().List() {
-		speaker := obj.(*v1beta1.Speaker)
+	for _, speaker := range s.all() {
 		for _, session := range speaker.Status.Sessions {
 			if session.Reason != "" {
 				p := config.Problem{Kind: config.KindBGPPeer, Name: session.Peer, Condition: config.ConditionResolvedRefs, Reason: session.Reason, Message: session.LastError}

@@ -52,7 +52,10 @@ func (a *Allocator) Supplied() (all []Supplied) {
 		return nil
 	}
 	for _, t := range a.allocations {
-		if holders := t.keepers(); t.supplied() && len(holders) > 0 {
+		if !t.supplied() {
+			continue
+		}
+		if holders := t.keepers(); len(holders) > 0 {
 			one := Supplied{Lease: Lease{t.addr, t.pool.Name}}
 			for _, h := range holders {
 				one.Services = append(one.Services, h.key)
