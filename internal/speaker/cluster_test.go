@@ -120,6 +120,8 @@ func TestSpeakersStopWatchingNodesOnceAllAreSummarized(t *testing.T) {
 			})
 			time.Sleep(2 * time.Minute)
 			api.Fault(nil)
+			mu.Lock()
+			defer mu.Unlock()
 			slices.Sort(all)
 			return slices.Compact(all)
 		}
