@@ -55,6 +55,20 @@ func TestSilenceIsExplained(t *testing.T) {
 	o.apply("IPAddressPool", "lan", "{dhcp: {}}")
 	o.snoop()
 	explains("sixth", "RequestsDropped", "DHCP snooping")
+
+	o.apply("IPAddressPool", "spare", "{addresses: [192.0.2.100-192.0.2.109]}")
+	var sixth shown
+	o.within(time.Minute, func(ctx context.Context) error {
+		svc, err := o.Kube.CoreV1().Services("default").Get(ctx, "sixth", metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		if sixth = shownBy(svc); !sixth.addr.IsValid() || sixth.reason != "" {
+			return fmt.Errorf("Service sixth shows %+v, want an address of pool spare", sixth)
+		}
+		return nil
+	})
+	o.answers(sixth.addr)
 }
 
 // snoop drops requests for other MAC addresses than those of the nodes, as a switch with DHCP snooping does.

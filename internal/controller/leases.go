@@ -45,8 +45,9 @@ type lease struct {
 	services []*serviceState // that hold the address or wait for it; the first one gives the lease its names
 	ordered  bool            // they wait
 
-	report     reports.Lease // the last one; its State is empty without a report
-	unreported time.Time     // since when no speaker has had a report; zero while one has
+	report      reports.Lease // the last one; its State is empty without a report
+	unreported  time.Time     // since when no speaker has had a report; zero while one has
+	failedSince time.Time     // since when Services have waited for it although the request has failed, or zero
 }
 
 func (l *lease) addr() netip.Addr {
@@ -142,6 +143,9 @@ func (b *state) updateLeases(f leaseFacts) (again time.Duration) {
 		b.applyReport(l, f)
 	}
 	if b.fillOrders(all) {
+		b.matchLeases(f.cluster)
+	}
+	if b.bypassFailedOrders(all, f.now) {
 		b.matchLeases(f.cluster)
 	}
 	for _, t := range b.leases {
@@ -296,29 +300,6 @@ func (b *state) moveServices(from, to netip.Addr) {
 	}
 }
 
-// fillOrders assigns the addresses of leases to the Services that wait for them, and reports whether there were any.
-func (b *state) fillOrders(all []*lease) (filled bool) {
-	for _, l := range all {
-		if !l.ordered || l.Address == "" {
-			continue
-		}
-		if b.obstacle(l.addr()) != "" {
-			l.Declined = l.Address
-			continue
-		}
-		e := l.services[0]
-		if r, ok := b.alloc.Supply(e.key, l.addr()); ok {
-			b.applyResult(e, r)
-			b.markChanged(e.key)
-			filled = true
-		}
-	}
-	if filled {
-		b.allocateWaiting() // those that share the addresses
-	}
-	return filled
-}
-
 // retire releases and removes the leases without Services. They make room early if the pool has more than it may.
 func (t *leaseTable) retire(now time.Time) {
 	stamp := new(metav1.NewTime(now.Truncate(time.Second))) // the API has no shorter times
@@ -361,8 +342,10 @@ func (l *lease) deadlines() []time.Time {
 		return []time.Time{l.ReleasedAt.Add(releaseTime)}
 	case l.UnusedSince != nil:
 		return []time.Time{l.keptUntil()}
-	case l.Expires != nil:
-		return []time.Time{l.unreported.Add(reportPatience), l.Expires.Time}
 	}
-	return []time.Time{l.unreported.Add(reportPatience)}
+	all := []time.Time{l.unreported.Add(reportPatience), l.failedSince.Add(orderPatience)}
+	if l.Expires != nil {
+		all = append(all, l.Expires.Time)
+	}
+	return all
 }

@@ -27,11 +27,11 @@ type leasing struct {
 	facts leaseFacts
 }
 
-func newLeasing(t *testing.T, dhcp config.DHCP) *leasing {
+func newLeasing(t *testing.T, dhcp config.DHCP, others ...config.Pool) *leasing {
 	l := &leasing{state: newState(""), t: t, facts: leaseFacts{
 		cluster: "uid", nodeNames: map[string]bool{"n1": true}, reports: reports.Leases{}, now: time.Unix(1000, 0),
 	}}
-	pools := []config.Pool{{Name: "lan", Addresses: &netipx.IPSet{}, AutoAssign: true, DHCP: &dhcp}}
+	pools := append(others, config.Pool{Name: "lan", Addresses: &netipx.IPSet{}, AutoAssign: true, DHCP: &dhcp})
 	l.updatePools(pools)
 	l.updateSubnets([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")})
 	object := known(&v1beta1.IPAddressPool{})
@@ -159,6 +159,55 @@ func TestLeaseStaysWhenASharingKeyIsAdded(t *testing.T) {
 	l.says("with a key", l.add(sharing(web, 80)), "192.0.2.50", mac)
 	l.remove(web)
 	l.says("when it is created again", l.add(sharing(web, 80)), "192.0.2.50", mac)
+}
+
+func TestServiceGetsAListedAddressIfItsRequestForALeaseFails(t *testing.T) {
+	var addresses netipx.IPSetBuilder
+	addresses.Add(netip.MustParseAddr("192.0.2.100"))
+	spare := config.Pool{Name: "spare", AutoAssign: true}
+	spare.Addresses, _ = addresses.IPSet() // the address is valid
+	for name, fail := range map[string]func(*leasing, *corev1.Service){
+		"no server": func(l *leasing, svc *corev1.Service) {
+			l.report(svc, v1beta1.LeaseReport{State: v1beta1.LeaseNoServer})
+		},
+		"wrong offer": func(l *leasing, svc *corev1.Service) { l.grant(svc, "203.0.113.1") },
+		"no speaker":  func(l *leasing, _ *corev1.Service) { l.after(l.after(0)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLeasing(t, usualDHCP, spare)
+			has := l.add(balanced("has", 0))
+			l.grant(has, "192.0.2.50")
+			fail(l, has)
+			web, other := l.add(balanced("web", 1)), l.add(sharing(balanced("other", 2), 80))
+			request := l.of(web)
+			fail(l, web)
+			l.after(orderPatience - time.Second)
+			l.says("for a while", web, "", "False")
+			l.after(l.after(0))
+			wantAddress(t, l.state, "after that", web, "192.0.2.100")
+			if e := l.services[keyOf(web)]; e.leased != nil || !strings.Contains(e.passed, request.MAC) {
+				t.Errorf("its condition is %v, and the event says %q", e.leased, e.passed)
+			}
+			if l.after(releaseTime); request.ReleasedAt == nil {
+				t.Error("speakers still ask for its lease")
+			}
+			wantAddress(t, l.state, "with a lease that is not renewed", has, "192.0.2.50")
+
+			fail(l, other)
+			l.after(orderPatience)
+			l.says("when no listed address is left", other, "", "False")
+			l.grant(other, "192.0.2.51")
+			l.says("when the server is mended", other, "192.0.2.51", "True Bound")
+
+			web = web.DeepCopy()
+			web.Annotations = map[string]string{service.AnnotationAddressPool: "lan"}
+			l.grant(l.add(web), "192.0.2.52")
+			l.says("when it requests the pool", web, "192.0.2.52", "True Bound")
+			if passed := l.services[keyOf(web)].passed; passed != "" {
+				t.Errorf("the event still says %q", passed)
+			}
+		})
+	}
 }
 
 func TestUnusedLeasesAreKeptAndThenReleased(t *testing.T) {

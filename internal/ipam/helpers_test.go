@@ -332,6 +332,11 @@ func do(tb testing.TB, a *Allocator, command string) string {
 			return spellResult(r)
 		}
 		return "refused: " + a.Obstacle(addr)
+	case "bypass":
+		if r, ok := a.Bypass(key(words[0])); ok {
+			return spellResult(r)
+		}
+		return "refused"
 	case "replace":
 		return names(a.Replace(netip.MustParseAddr(words[0]), netip.MustParseAddr(words[1])))
 	case "counts":

@@ -112,10 +112,10 @@ func (a *Allocator) setLabels(name string, known bool, set labels.Set) {
 // requested pool or else the pools that select the Service, followed by those for any Service, in the order of
 // config.ComparePools. If possible, both families come from the same pool. A Service with a sharing key shares an
 // address of its pool if it may. Otherwise it gets a free one (see stock), or orders one from the pool's source.
-func (a *Allocator) Allocate(req service.Request) Result { return a.allocate(req, Lease{}) }
+func (a *Allocator) Allocate(req service.Request) Result { return a.allocate(req, outcome{}) }
 
-// allocate is Allocate. supply is an address for the order that the Service has placed, or the zero Lease.
-func (a *Allocator) allocate(req service.Request, supply Lease) Result {
+// allocate is Allocate. o is the outcome of the order that the Service has placed, if any.
+func (a *Allocator) allocate(req service.Request, o outcome) Result {
 	req.Held = nil // not needed while the request waits
 	a.Cancel(req.Key)
 	h := a.holders[req.Key]
@@ -126,7 +126,7 @@ func (a *Allocator) allocate(req service.Request, supply Lease) Result {
 	} else {
 		a.memory.restore(req.Key, req.Restored)
 	}
-	s := selection{assignments: &a.assignments, req: &req, holder: h, lacks: h.lacks(&req), supply: supply}
+	s := selection{assignments: &a.assignments, req: &req, holder: h, lacks: h.lacks(&req), outcome: o}
 	refusal := a.fill(&s)
 	if refusal != nil && (req.Fault == nil || s.lost()) {
 		w := &waiter{request: &req, asked: asked, choice: s.choice, lost: s.lost()}
@@ -152,8 +152,8 @@ func (a *Allocator) fill(s *selection) *service.Refusal {
 	picks, why := s.choose()
 	if four := &picks[ipv4]; four.awaited() {
 		switch {
-		case four.pool.Name == s.supply.Pool && four.joins.Name == "":
-			four.addr = s.supply.Addr
+		case four.pool.Name == s.outcome.supplied.Pool && four.joins.Name == "":
+			four.addr = s.outcome.supplied.Addr
 		case why[ipv6] != nil && s.req.AllFamilies: // it could not use the address
 			*four = pick{}
 		default:

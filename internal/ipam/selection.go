@@ -23,10 +23,10 @@ type pick struct {
 // selection selects the addresses for one Service. It assigns nothing.
 type selection struct {
 	*assignments
-	req    *service.Request
-	holder *holder        // nil if the Service holds no address
-	lacks  [families]bool // families without the requested address
-	supply Lease          // what a source has supplied for its order, or the zero value
+	req     *service.Request
+	holder  *holder        // nil if the Service holds no address
+	lacks   [families]bool // families without the requested address
+	outcome outcome        // of the order that it has placed
 
 	order  pick            // what it waits for a source to supply, or the zero value
 	choice *choice         // nil if no pool can serve the Service
@@ -59,6 +59,9 @@ func (s *selection) findPools() *service.Refusal {
 		return closed
 	}
 	s.choice = s.pools.choiceOf(s.req, s.namespaces[s.req.Key.Namespace].labels)
+	if s.outcome.failed {
+		s.choice = s.pools.withoutSources(s.choice)
+	}
 	s.findCredit()
 	return nil
 }

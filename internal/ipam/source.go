@@ -12,7 +12,7 @@ import (
 // This file contains the pools that have a source, such as a DHCP server, instead of a list of addresses. If such a pool
 // is selected for a Service, the Service places an order and waits. The order counts for the pool's limit and for the
 // quota as an address does. The caller reads Orders, asks the source, and passes its answer to Supply. Meanwhile the
-// Service keeps the addresses that it has.
+// Service keeps the addresses that it has. If the source fails, the caller calls Bypass.
 
 // Order is a request for one IPv4 address from the source of a pool.
 type Order struct {
@@ -25,6 +25,12 @@ type Order struct {
 type Supplied struct {
 	Lease
 	Services []types.NamespacedName
+}
+
+// outcome is the result of an order. The zero value means that there is none yet.
+type outcome struct {
+	supplied Lease
+	failed   bool
 }
 
 // Orders returns the open orders, in the order in which their Services are served.
@@ -89,7 +95,22 @@ func (a *Allocator) Supply(key types.NamespacedName, addr netip.Addr) (Result, b
 	if w == nil || w.ordered == nil || a.Obstacle(addr) != "" {
 		return Result{}, false
 	}
-	return a.allocate(w.again(), Lease{addr, w.ordered.Name}), true
+	return a.allocate(w.again(), outcome{supplied: Lease{addr, w.ordered.Name}}), true
+}
+
+// Bypass replaces the order of a Service by the address that it would get if no pool had a source. It returns false,
+// and the order stays, if the Service would get none.
+func (a *Allocator) Bypass(key types.NamespacedName) (Result, bool) {
+	w, h := a.waiting.all[key], a.holders[key]
+	if w == nil || w.ordered == nil {
+		return Result{}, false
+	}
+	failed := outcome{failed: true}
+	s := selection{assignments: &a.assignments, req: w.request, holder: h, lacks: h.lacks(w.request), outcome: failed}
+	if picks, _ := s.choose(); picks[ipv4].pool == nil || !s.gains(picks) {
+		return Result{}, false
+	}
+	return a.allocate(w.again(), failed), true
 }
 
 // Replace moves the holders of an address from a source to the one that the source has granted instead, and returns

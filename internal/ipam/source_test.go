@@ -76,15 +76,46 @@ func TestServiceKeepsItsAddressWhileItWaitsForTheSource(t *testing.T) {
 	})
 }
 
+func TestServicesBypassASourceThatFails(t *testing.T) {
+	tell(t, []step{
+		{"two pools with sources come first", "pools lan: dhcp=5; more: dhcp=5; spare: 192.0.2.100", ""},
+		{"a orders an address", "allocate a 4 key=k ports=53", "WaitingForDHCP"},
+		{"b waits for the same", "allocate b 4 key=k ports=80", "WaitingForDHCP"},
+		{"c requests the pool by name", "allocate c 4 pool=lan", "WaitingForDHCP"},
+		{"and gets nothing else", "bypass c", "refused"},
+		{"d orders one too", "allocate d 4", "WaitingForDHCP"},
+		{"a does not wait for the second source", "bypass a", "192.0.2.100@spare"},
+		{"b shares its address", "serve", "b: 192.0.2.100@spare"},
+		{"none is left for d", "bypass d", "refused"},
+		{"so its order stays", "orders", "lan: c; lan: d"},
+		{"a late answer changes nothing", "supply a 192.0.2.50", "refused: "},
+		{"a does not order again", "allocate a 4 key=k ports=53", "192.0.2.100@spare"},
+	})
+}
+
+func TestBypassKeepsTheOrderUnlessAllRequiredFamiliesAreAvailable(t *testing.T) {
+	tell(t, []step{
+		{"the quota permits one listed address", "pools lan: dhcp=5; spare: 192.0.2.100 2001:db8::/120 quota=1", ""},
+		{"a has an IPv6 address", "allocate a 6", "2001:db8::@spare"},
+		{"and would like an IPv4 one", "allocate a 64?", "2001:db8::@spare WaitingForDHCP"},
+		{"which exceeds the quota", "bypass a", "refused"},
+		{"b requires both", "allocate team/b 46", "WaitingForDHCP"},
+		{"and does not get one alone", "bypass team/b", "refused"},
+		{"both orders stay", "orders", "lan: team/b; lan: a"},
+	})
+}
+
 // In any history, Serve ends, limit and quota hold, and nobody waits without an order while the pool has room.
 func TestRandomHistoriesWithASource(t *testing.T) {
 	const limit, quota = 4, 3
-	config := fmt.Sprintf("pools lan: dhcp=%d quota=%d; fixed: 192.0.2.100-192.0.2.101 manual", limit, quota)
+	config := fmt.Sprintf("pools lan: dhcp=%d quota=%d; spare: 192.0.2.100-192.0.2.101", limit, quota)
 	rapid.Check(t, func(r *rapid.T) {
 		a, requests := New(), map[string]string{}
 		do(t, a, config)
 		service := rapid.SampledFrom([]string{"a", "b", "c", "d", "team/e", "team/f", "team/g"})
-		wish := rapid.SampledFrom([]string{"", "pool=fixed", "key=k ports=1", "key=k ports=2", "key=k ports=3 with=*"})
+		wish := rapid.SampledFrom([]string{
+			"", "pool=spare", "pool=lan", "key=k ports=1", "key=k ports=2", "key=k ports=3 with=*",
+		})
 		addr := rapid.Map(rapid.ByteRange(95, 105), func(b byte) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, b}) })
 		r.Repeat(map[string]func(*rapid.T){
 			"allocate": func(r *rapid.T) {
@@ -94,6 +125,12 @@ func TestRandomHistoriesWithASource(t *testing.T) {
 			},
 			"release": func(r *rapid.T) { a.Release(key(service.Draw(r, "service"))) },
 			"supply":  func(r *rapid.T) { a.Supply(key(service.Draw(r, "service")), addr.Draw(r, "address")) },
+			"bypass": func(r *rapid.T) {
+				k := key(service.Draw(r, "service"))
+				if got, ok := a.Bypass(k); ok && (got.Refusal != nil || got.Leases[0].Pool != "spare") {
+					r.Fatalf("%v gave up its order for %v", k, got)
+				}
+			},
 			"replace": func(r *rapid.T) {
 				for _, k := range a.Replace(addr.Draw(r, "old"), addr.Draw(r, "new")) {
 					do(t, a, requests[name(k)])
@@ -137,7 +174,7 @@ func checkOrders(r *rapid.T, a *Allocator, limit, quota int) {
 		}
 	}
 	total := len(a.Supplied()) + len(a.Orders())
-	if left := a.Counts()[1].Available.Int64(); total > limit || left != int64(limit-total) {
+	if left := a.Counts()[0].Available.Int64(); total > limit || left != int64(limit-total) {
 		r.Fatalf("there are %d leases and orders, and %d are left of %d", total, left, limit)
 	}
 	for namespace, n := range used {
@@ -146,7 +183,7 @@ func checkOrders(r *rapid.T, a *Allocator, limit, quota int) {
 		}
 	}
 	for k, w := range a.waiting.all {
-		if w.request.Pool == "" && !ordering[name(k)] && total < limit && used[k.Namespace] < quota {
+		if w.request.Pool != "spare" && !ordering[name(k)] && total < limit && used[k.Namespace] < quota {
 			r.Fatalf("%v waits without an order", k)
 		}
 	}
