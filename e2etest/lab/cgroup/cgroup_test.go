@@ -1,11 +1,11 @@
 package cgroup
 
 import (
+	"crypto/rand"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 )
@@ -113,7 +113,7 @@ func TestRemoveWaitsForTheLastProcess(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	group := "herald-test-" + strings.ToLower(t.Name()[:8]) + "-" + filepath.Base(t.TempDir())
+	group := "herald-test-" + rand.Text() // all runs on the machine share the hierarchies
 	if err := h.Make(group + "/inner"); err != nil {
 		t.Fatal(err)
 	}
