@@ -29,6 +29,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
@@ -280,7 +281,7 @@ func (c *Controller) awaitCaches(ctx context.Context) {
 			break
 		}
 		level.Warn(c.logger).Log("msg", "cannot start assigning addresses yet", "err", err)
-		kube.Sleep(ctx, pause)
+		idle.Sleep(ctx, pause)
 	}
 	c.speakers.await(ctx)
 	addresses, err := c.client.APIServerAddresses(ctx)

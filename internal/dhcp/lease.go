@@ -10,6 +10,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -54,7 +55,7 @@ type lease struct {
 // run gets and renews the lease until ctx is done, or releases it.
 func (l *lease) run(ctx context.Context) {
 	wait, pause := rand.N(spread), minPause
-	for sleep(ctx, wait) {
+	for idle.Sleep(ctx, wait) {
 		result := l.attempt(ctx)
 		if l.Release {
 			return
@@ -66,16 +67,6 @@ func (l *lease) run(ctx context.Context) {
 			wait, pause = pause, min(2*pause, maxPause)
 		}
 		l.client.record(l, result)
-	}
-}
-
-// sleep returns false as soon as ctx is done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return ctx.Err() == nil
 	}
 }
 
@@ -115,7 +106,7 @@ func (l *lease) acquire(ctx context.Context, link *link) (result Result) {
 		var again bool
 		result, again = l.round(ctx, link)
 		late := result.State == v1beta1.LeaseOfferDeclined && time.Since(began) >= declinePatience
-		if !again || late || !sleep(ctx, rand.N(spread)) {
+		if !again || late || !idle.Sleep(ctx, rand.N(spread)) {
 			break
 		}
 	}

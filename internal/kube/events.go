@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/text"
 
 	"github.com/go-kit/log"
@@ -154,7 +155,7 @@ func (e *Events) create(ctx context.Context, ev *eventsv1.Event) {
 	var err error
 	for try := range eventTries {
 		if try > 0 {
-			Sleep(ctx, eventPause)
+			idle.Sleep(ctx, eventPause)
 		}
 		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), eventTimeout)
 		err = e.client.Events.Post().Namespace(ev.Namespace).Resource("events").Param("fieldManager", fieldManager).Body(ev).Do(attempt).Error()

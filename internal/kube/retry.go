@@ -10,6 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+
+	"heraldlb.io/herald/internal/idle"
 )
 
 // The first and the longest pause before another attempt to reach the API server. An informer alone waits up to 30 s, so after
@@ -37,20 +39,10 @@ func untilAnswered[T any](resource string, call func(context.Context, metav1.Lis
 			if wait == reconnectFirst {
 				klog.FromContext(ctx).Error(err, "no answer from the API server, retrying", "resource", resource)
 			}
-			if !Sleep(ctx, wait/2+rand.N(wait)) { // spreads the requests of several clients
+			if !idle.Sleep(ctx, wait/2+rand.N(wait)) { // spreads the requests of several clients
 				return got, err
 			}
 		}
-	}
-}
-
-// Sleep waits for d. It returns false if ctx is done before.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+
+	"heraldlb.io/herald/internal/idle"
 )
 
 // The Secret that speakers use to encrypt and authenticate gossip.
@@ -90,6 +92,6 @@ func (c *Client) ProvideGossipSecret(ctx context.Context, namespace string, logg
 			lastError = err.Error()
 			level.Warn(logger).Log("msg", "cannot create the gossip key; speakers without one wait", "err", err)
 		}
-		Sleep(ctx, secretPause)
+		idle.Sleep(ctx, secretPause)
 	}
 }

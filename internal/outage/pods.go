@@ -15,18 +15,19 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/kube"
 )
 
 // mark marks the pods of a node as not ready, unless one of them answers.
 func (w *Watcher) mark(ctx context.Context, node string, c *outage) {
-	if at, ok := w.recovered.Load(node); ok && time.Since(at.(time.Time)) < flapping && !kube.Sleep(ctx, flapDelay) {
+	if at, ok := w.recovered.Load(node); ok && time.Since(at.(time.Time)) < flapping && !idle.Sleep(ctx, flapDelay) {
 		return
 	}
-	if c.noSpeaker && (!kube.Sleep(ctx, leaseDelay) || c.alive.Load()) {
+	if c.noSpeaker && (!idle.Sleep(ctx, leaseDelay) || c.alive.Load()) {
 		return
 	}
-	if !w.Leading() && !kube.Sleep(ctx, standby) {
+	if !w.Leading() && !idle.Sleep(ctx, standby) {
 		return
 	}
 	n := w.patchPods(ctx, node, false, func(pods []*corev1.Pod) (bool, error) {
@@ -49,13 +50,13 @@ func (w *Watcher) mark(ctx context.Context, node string, c *outage) {
 // reports their state instead. To detect this, the Node is read from the API server when a pod has answered, or after
 // bootDelay.
 func (w *Watcher) restore(ctx context.Context, node, boot string) {
-	if !w.Leading() && !kube.Sleep(ctx, standby) {
+	if !w.Leading() && !idle.Sleep(ctx, standby) {
 		return
 	}
 	soon := time.Now().Add(bootDelay)
 	n := w.patchPods(ctx, node, true, func(pods []*corev1.Pod) (bool, error) {
 		pods = slices.DeleteFunc(pods, func(p *corev1.Pod) bool { return p.Spec.HostNetwork }) // the kernel answers for them
-		for time.Now().Before(soon) && !w.anyPodAnswers(pods) && kube.Sleep(ctx, firstRetry) {
+		for time.Now().Before(soon) && !w.anyPodAnswers(pods) && idle.Sleep(ctx, firstRetry) {
 		}
 		now, err := w.Client.BootID(ctx, node)
 		return now == boot, err
@@ -78,7 +79,7 @@ func (w *Watcher) patchPods(ctx context.Context, node string, ready bool, confir
 			failure = err.Error()
 			level.Warn(w.Logger).Log("msg", "cannot update the readiness of a node's pods, retrying", "node", node, "ready", ready, "err", err)
 		}
-		if !kube.Sleep(ctx, pause) {
+		if !idle.Sleep(ctx, pause) {
 			return n
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"heraldlb.io/herald/internal/kube"
+	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/tools/compile"
 )
 
@@ -75,7 +75,7 @@ func await(ctx context.Context, what string, out io.Writer, look func() (progres
 			}
 			shown = time.Now()
 		}
-		if !kube.Sleep(ctx, lookEvery) {
+		if !idle.Sleep(ctx, lookEvery) {
 			return ctx.Err()
 		}
 	}
