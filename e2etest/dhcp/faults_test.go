@@ -57,17 +57,10 @@ func TestSilenceIsExplained(t *testing.T) {
 	explains("sixth", "RequestsDropped", "DHCP snooping")
 
 	o.apply("IPAddressPool", "spare", "{addresses: [192.0.2.100-192.0.2.109]}")
-	var sixth shown
-	o.within(time.Minute, func(ctx context.Context) error {
-		svc, err := o.Kube.CoreV1().Services("default").Get(ctx, "sixth", metav1.GetOptions{})
-		if err != nil {
-			return err
-		}
-		if sixth = shownBy(svc); !sixth.addr.IsValid() || sixth.reason != "" {
-			return fmt.Errorf("Service sixth shows %+v, want an address of pool spare", sixth)
-		}
-		return nil
-	})
+	sixth := o.await("sixth", time.Minute, "", "") // it no longer has the condition
+	if !sixth.addr.IsValid() {
+		t.Fatal("Service sixth has no address of pool spare")
+	}
 	o.answers(sixth.addr)
 }
 
