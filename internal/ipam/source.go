@@ -27,7 +27,7 @@ type Supplied struct {
 	Services []types.NamespacedName
 }
 
-// outcome is the result of an order. The zero value means that there is none yet.
+// outcome is the result of an order. It is the zero value if the Service has no order, or still waits.
 type outcome struct {
 	supplied Lease
 	failed   bool
