@@ -204,12 +204,28 @@ func (s *State) PoolOf(addr netip.Addr) string {
 	return pool.Name // of its host part, or ""
 }
 
-// Superseded reports whether a Service has another address instead of this one: the prefix of the pool has changed, and the new address is
-// the first of its family.
+// Superseded reports whether a Service has another address instead of this one: the prefix of the pool has changed, and
+// the Service lists an address with the new prefix first.
 func (s *State) Superseded(key types.NamespacedName, addr netip.Addr) bool {
+	pool, _ := s.Config.Pool(s.PoolOf(addr))
+	if !addr.Is6() || !pool.FollowsNodes() {
+		return false
+	}
 	held := s.Services[key].Held
-	i := slices.IndexFunc(held, func(h service.Held) bool { return h.Addr.Is4() == addr.Is4() })
-	return i >= 0 && held[i].Addr != addr
+	i := slices.IndexFunc(held, func(h service.Held) bool { return h.Addr.Is6() && h.Pool == pool.Name })
+	return i >= 0 && !config.PrefixOfHost(held[i].Addr).Contains(addr)
+}
+
+// Siblings returns a name for the addresses that should have other owners than this one: those of the same family in
+// its first Service that has several. It is empty if there are none.
+func (s *State) Siblings(addr netip.Addr) string {
+	sibling := func(h service.Held) bool { return h.Addr != addr && h.Addr.Is4() == addr.Is4() }
+	for _, key := range s.Holders[addr] {
+		if slices.ContainsFunc(s.Services[key].Held, sibling) {
+			return key.String() + " " + string(service.FamilyOf(addr))
+		}
+	}
+	return ""
 }
 
 // selects reports whether an advertisement selects a pool and at least one of these Services. It selects no address outside of all pools, for

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/service"
@@ -64,7 +65,7 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 	if !want.OthersIngress {
 		for _, h := range service.HeldBy(e.svc) {
 			if !explained[h.Addr] && !slices.Contains(want.Addresses, h.Addr) {
-				all = append(all, event{false, eventAddressReleased, released(h.Addr, want.Addresses), []netip.Addr{h.Addr}, ""})
+				all = append(all, event{false, eventAddressReleased, released(e.svc, h.Addr, want.Addresses), []netip.Addr{h.Addr}, ""})
 			}
 		}
 	}
@@ -112,10 +113,11 @@ func neverAnnounced(c, had *metav1.Condition) bool {
 		(had == nil || had.Status != metav1.ConditionTrue && had.Reason != c.Reason)
 }
 
-// released returns the reason why a Service loses addr while it has the addresses now.
-func released(addr netip.Addr, now []netip.Addr) string {
+// released returns the reason why a Service loses addr while it is to have the addresses now.
+func released(svc *corev1.Service, addr netip.Addr, now []netip.Addr) string {
 	for _, other := range now {
-		if service.FamilyOf(other) == service.FamilyOf(addr) {
+		isNew := !shows(svc, other) || config.HostPart(other) == config.HostPart(addr) && addr.Is6()
+		if isNew && service.FamilyOf(other) == service.FamilyOf(addr) {
 			return fmt.Sprintf("%v is replaced by %v", addr, other)
 		}
 	}
@@ -143,8 +145,11 @@ func verdict(e *serviceState) (metav1.ConditionStatus, string) {
 	}
 }
 
-// lacksFamily reports whether the Service has no address of a requested family.
+// lacksFamily reports whether the Service has no address of a requested family, at all or from one of several pools.
 func (e *serviceState) lacksFamily() bool {
+	if len(e.req.Pools) > 1 && e.refusal.Reason == ipam.FamilyUnavailable {
+		return true
+	}
 	return slices.ContainsFunc(e.req.Families, func(f corev1.IPFamily) bool {
 		return !slices.ContainsFunc(e.leases, func(l ipam.Lease) bool { return service.FamilyOf(l.Addr) == f })
 	})

@@ -102,7 +102,9 @@ func (b *state) replaceWithForeign(e *serviceState, theirs service.Held) {
 			b.alloc.ReleaseAddress(e.key, l.Addr)
 		}
 	}
-	b.alloc.Seat(service.Request{Key: e.key, Created: e.req.Created, Sharing: e.req.Sharing, Held: []service.Held{theirs}})
+	req := e.req
+	req.Held = []service.Held{theirs}
+	b.alloc.Seat(req)
 }
 
 // wasServed reports whether Herald has assigned addresses to a Service, even if another client has replaced them since.

@@ -265,7 +265,7 @@ func (b *state) applyResult(e *serviceState, r ipam.Result) {
 
 // notePassed remembers why a new address is not from the pool that the Service would use first, such as that of its team.
 func (b *state) notePassed(e *serviceState, leases []ipam.Lease) {
-	if e.req.Pool != "" || len(e.req.Addresses) > 0 {
+	if len(e.req.Pools) > 0 || len(e.req.Addresses) > 0 {
 		e.passed = ""
 		return
 	}

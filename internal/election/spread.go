@@ -11,6 +11,9 @@ import (
 // with the highest rendezvous rank that has not reached its share yet (consistent hashing with bounded loads: Mirrokni, Thorup and
 // Zadimoghaddam, 2018).
 //
+// The addresses of one family that one Service has are a group of their own, so that each gets another node while there
+// are enough.
+//
 // An owner keeps its addresses even above its share, unless a move breaks no connection (see [Result.Movable]). Then the surplus goes to others.
 //
 // The result does not depend on the order in which a speaker receives the claims of others, or on how many are still on their way: a claim
@@ -36,13 +39,14 @@ type seat struct {
 }
 
 type group struct {
-	key   string
-	heirs []string
-	ranks []ranker       // of the heirs
-	size  int            // addresses
-	load  map[string]int // of them, by owner
-	open  map[netip.Addr]*seat
-	moves map[netip.Addr]*seat
+	key      string
+	siblings string
+	heirs    []string
+	ranks    []ranker       // of the heirs
+	size     int            // addresses
+	load     map[string]int // of them, by owner
+	open     map[netip.Addr]*seat
+	moves    map[netip.Addr]*seat
 	// uneven: at the last call of share, an owner had more than its share of movable addresses.
 	uneven bool
 }
@@ -52,9 +56,9 @@ func NewSpread() *Spread {
 	return &Spread{seats: map[netip.Addr]*seat{}, groups: map[string]*group{}, stale: map[*group]struct{}{}}
 }
 
-// Set adds or replaces an address.
-func (s *Spread) Set(addr netip.Addr, r Result) {
-	g := s.group(r.Heirs)
+// Set adds or replaces an address. Addresses with the same siblings, unless that is empty, are kept apart.
+func (s *Spread) Set(addr netip.Addr, r Result, siblings string) {
+	g := s.group(r.Heirs, siblings)
 	e, known := s.seats[addr]
 	if known && e.group == g && e.owner == r.Owner && e.open == r.Open() && e.moves == r.Movable {
 		return
@@ -167,21 +171,22 @@ func (g *group) most() int {
 	return max((g.size+n-1)/n, 5*g.size/(4*n))
 }
 
-// group returns the group of these heirs, or nil if there are none.
-func (s *Spread) group(heirs []string) *group {
+// group returns the group of these heirs and siblings, or nil if there are no heirs.
+func (s *Spread) group(heirs []string, siblings string) *group {
 	if len(heirs) == 0 {
 		return nil
 	}
-	if s.last != nil && s.given == &heirs[0] && len(s.last.heirs) == len(heirs) {
+	if s.last != nil && s.given == &heirs[0] && len(s.last.heirs) == len(heirs) && s.last.siblings == siblings {
 		return s.last
 	}
-	s.key = s.key[:0]
+	s.key = append(append(s.key[:0], siblings...), ':') // which is in no node's name
 	for _, h := range heirs {
-		s.key = append(append(s.key, h...), '/') // which is in no node's name
+		s.key = append(append(s.key, h...), '/')
 	}
 	g, ok := s.groups[string(s.key)]
 	if !ok {
 		g = &group{key: string(s.key), heirs: slices.Clone(heirs), load: map[string]int{}, open: map[netip.Addr]*seat{}, moves: map[netip.Addr]*seat{}}
+		g.siblings = siblings
 		for _, h := range heirs {
 			g.ranks = append(g.ranks, rankerOf(h))
 		}

@@ -35,7 +35,7 @@ func spreadOf(claims owners, alive []string, candidate func(string) Candidate) *
 		cs = append(cs, candidate(n))
 	}
 	for addr, owner := range claims {
-		s.Set(addr, Judge(cs, owner, false))
+		s.Set(addr, Judge(cs, owner, false), "")
 	}
 	s.Share()
 	return s
@@ -120,10 +120,10 @@ func TestAddressesThatComeOneByOneAreSpreadEvenly(t *testing.T) {
 			cs = append(cs, fit(node))
 		}
 		for addr := range unclaimed("192.0.2.0", 1000) {
-			s.Set(addr, Judge(cs, "", false))
+			s.Set(addr, Judge(cs, "", false), "")
 			s.Share()
 			o[addr] = s.Heir(addr)
-			s.Set(addr, Judge(cs, o[addr], false))
+			s.Set(addr, Judge(cs, o[addr], false), "")
 			if u := unevenness(o, n); u > bar && len(o) >= 10*n {
 				t.Fatalf("%d nodes, %d addresses: most over mean %.2f", n, len(o), u)
 			}
@@ -186,7 +186,7 @@ func TestSpreadEqualsOneFromScratch(t *testing.T) {
 					}
 				}
 				last[addr] = Judge(cs, rapid.SampledFrom(append(nodes(3), "")).Draw(t, "claimant"), false)
-				s.Set(addr, last[addr])
+				s.Set(addr, last[addr], "")
 			}
 			if rapid.Bool().Draw(t, "share") {
 				s.Share()
@@ -195,7 +195,7 @@ func TestSpreadEqualsOneFromScratch(t *testing.T) {
 		s.Share()
 		fresh := NewSpread()
 		for addr, r := range last {
-			fresh.Set(addr, r)
+			fresh.Set(addr, r, "")
 		}
 		fresh.Share()
 		for _, addr := range addrs {
@@ -222,11 +222,33 @@ func BenchmarkOneOpenAddress(b *testing.B) {
 				cs = append(cs, fit(node))
 			}
 			for b.Loop() {
-				s.Set(addr, Judge(cs, "", false))
+				s.Set(addr, Judge(cs, "", false), "")
 				s.Share()
-				s.Set(addr, Judge(cs, s.Heir(addr), false))
+				s.Set(addr, Judge(cs, s.Heir(addr), false), "")
 				s.Share()
 			}
 		})
+	}
+}
+
+func TestSiblingsGetDifferentOwners(t *testing.T) {
+	nodes := []Candidate{fit("n1"), fit("n2"), fit("n3")}
+	s, next := NewSpread(), netip.MustParseAddr("192.0.2.1")
+	services := map[string][]netip.Addr{}
+	for _, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} {
+		for range nodes {
+			s.Set(next, Judge(nodes, "", false), name)
+			services[name], next = append(services[name], next), next.Next()
+		}
+	}
+	s.Share()
+	for name, addrs := range services {
+		heirs := map[string]bool{}
+		for _, addr := range addrs {
+			heirs[s.Heir(addr)] = true
+		}
+		if len(heirs) != len(nodes) {
+			t.Errorf("the addresses of Service %s go to %v", name, heirs)
+		}
 	}
 }

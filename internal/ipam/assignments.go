@@ -3,7 +3,6 @@ package ipam
 import (
 	"net/netip"
 	"slices"
-	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -22,57 +21,6 @@ type assignments struct {
 	waiting     waiting
 	holders     map[types.NamespacedName]*holder
 	allocations map[netip.Addr]*allocation
-}
-
-// holder is a Service that holds at least one address.
-type holder struct {
-	key     types.NamespacedName
-	created time.Time
-	pool    string           // the pool that it requests
-	sharing *service.Sharing // nil unless it may share addresses
-	leases  [families]*allocation
-	leaving []*allocation // no longer wanted, but not yet released
-	// mustMove means that the Service has changed, and may no longer share its address with the other holders. It keeps the address
-	// until it gets another one.
-	mustMove [families]bool
-}
-
-// update stores the parts of a request that later decisions need, and reports whether its sharing rules have changed.
-func (h *holder) update(req *service.Request) (changed bool) {
-	h.pool = req.Pool
-	switch {
-	case req.Sharing.Key == "":
-		changed, h.sharing = h.sharing != nil, nil
-	case h.sharing == nil || !h.sharing.Equal(&req.Sharing):
-		sharing := req.Sharing
-		changed, h.sharing = true, &sharing
-	}
-	return changed
-}
-
-// shares reports whether a holder may share an address with a Service.
-func (h *holder) shares(with *service.Sharing) bool { return h.sharing != nil && h.sharing.With(with) }
-
-// allocations returns all addresses of a holder: IPv4, IPv6, then those that it still has to release. h may be nil.
-func (h *holder) allocations() (all []*allocation) {
-	if h == nil {
-		return nil
-	}
-	for _, t := range h.leases {
-		if t != nil {
-			all = append(all, t)
-		}
-	}
-	return append(all, h.leaving...)
-}
-
-// lacks returns the families for which a Service does not have the requested address. h is nil if it has none.
-func (h *holder) lacks(req *service.Request) (lacks [families]bool) {
-	for _, name := range req.Families {
-		f := familyOf(name)
-		lacks[f] = h == nil || h.leases[f] == nil || !h.leases[f].meets(req, h)
-	}
-	return lacks
 }
 
 // allocation is an address that Services hold.
@@ -99,17 +47,16 @@ func leasesOf(all []*allocation) (leases []Lease) {
 	return leases
 }
 
-// meets reports whether the address of a holder meets its request. It does not if the Service may no longer share it, or if its
-// pool is being renumbered.
+// meets reports whether the address of a holder meets a part of its request. It does not if the Service may no longer
+// share it, or if its pool is being renumbered.
 func (t *allocation) meets(req *service.Request, h *holder) bool {
-	f := t.family()
-	if h.leases[f] == t && h.mustMove[f] || t.successor == h || t.revoked {
+	if h.hasToMove(t) || t.successor == h || t.revoked {
 		return false
 	}
-	if addr := req.Address(familyNames[f]); addr.IsValid() {
+	if addr := req.Address(familyNames[t.family()]); addr.IsValid() {
 		return addr == t.addr || config.IsHostPart(addr) && addr == config.HostPart(t.addr) // no pool has the host part: see resolve
 	}
-	return (req.Pool == "" || req.Pool == t.pool.Name) && !(t.pool.Renumber && t.owner != t.pool) && !t.outdated()
+	return (req.Pool() == "" || req.Pool() == t.pool.Name) && !(t.pool.Renumber && t.owner != t.pool) && !t.outdated()
 }
 
 // outdated reports whether the address has an earlier prefix of its pool. It does not count for quotas, because its Service also gets one
@@ -131,9 +78,8 @@ func (t *allocation) samePods(s *service.Sharing) bool {
 // keeps reports whether a holder may keep sharing the address with the others. Holders that have to move are ignored: they stay
 // only until they get another address.
 func (t *allocation) keeps(h *holder) bool {
-	f := t.family()
 	return !slices.ContainsFunc(t.holders, func(x *holder) bool {
-		return x != h && x.leases[f] == t && !x.mustMove[f] && (h.sharing == nil || !x.shares(h.sharing))
+		return x != h && x.wants(t) && !x.hasToMove(t) && (h.sharing == nil || !x.shares(h.sharing))
 	})
 }
 
@@ -171,28 +117,21 @@ func (a *assignments) newAllocation(addr netip.Addr, p *pool) *allocation {
 	return t
 }
 
-// addHolder adds a holder of an address.
-func (a *assignments) addHolder(t *allocation, h *holder) {
+// addHolder adds a holder of an address, which replaces the one that it has for this part of its request.
+func (a *assignments) addHolder(t *allocation, h *holder, part int) {
+	s := slot{t.family(), part}
+	a.startRelease(h, h.at(s))
 	if !t.sharedIn(h.key.Namespace, nil) {
 		a.chargeTo(h.key.Namespace, t, 1)
 	}
 	t.holders = append(t.holders, h)
-	h.leases[t.family()] = t
-	a.memory.forget(lastKey{h.key, t.family()})
+	h.put(s, t)
+	a.memory.forget(lastKey{h.key, s})
 	a.groups.update(t)
 	a.markStale(t.addr)
 	if t.group != nil {
 		a.waiting.retry() // other Services may share it
 	}
-}
-
-// addOutdated adds a holder of an address with an earlier prefix, which also has one with the current prefix.
-func (a *assignments) addOutdated(t *allocation, h *holder) {
-	f := t.family()
-	now, mustMove := h.leases[f], h.mustMove[f]
-	a.addHolder(t, h)
-	a.startRelease(h, f)
-	h.leases[f], h.mustMove[f] = now, mustMove
 }
 
 // removeHolder removes a holder of an address. An address without holders is free again.
@@ -206,7 +145,7 @@ func (a *assignments) removeHolder(t *allocation, h *holder) {
 		a.freeAddress(t.addr, a.pools.of(t.addr))
 		a.updatePool(t.pool, t.family())
 	}
-	if t.successor == h || !slices.ContainsFunc(t.holders, func(x *holder) bool { return x.leases[t.family()] != t }) {
+	if t.successor == h || !slices.ContainsFunc(t.holders, func(x *holder) bool { return !x.wants(t) }) {
 		t.successor = nil
 	}
 	if !t.sharedIn(h.key.Namespace, nil) {
@@ -217,27 +156,25 @@ func (a *assignments) removeHolder(t *allocation, h *holder) {
 
 // forgetLease removes an address from its holder, and remembers it as the previous one. See lastAddress for withdrawn.
 func (a *assignments) forgetLease(t *allocation, h *holder, withdrawn bool) {
-	f := t.family()
-	if h.leases[f] == nil || h.leases[f] == t {
-		a.memory.remember(lastKey{h.key, f}, lastAddress{addr: t.addr, pool: t.pool.Name, withdrawn: withdrawn})
-	}
-	if h.leases[f] == t {
-		h.leases[f], h.mustMove[f] = nil, false
-	} else {
-		h.leaving = slices.DeleteFunc(h.leaving, func(x *allocation) bool { return x == t })
+	last := lastAddress{addr: t.addr, pool: t.pool.Name, withdrawn: withdrawn}
+	if s, wanted := h.slotOf(t); wanted {
+		a.memory.remember(lastKey{h.key, s}, last)
+		h.put(s, nil)
+	} else if h.leaving = without(h.leaving, t); len(h.wanted(s.family)) == 0 {
+		a.memory.remember(lastKey{h.key, slot{family: s.family}}, last)
 	}
 	if len(h.allocations()) == 0 {
 		delete(a.holders, h.key)
 	}
 }
 
-// startRelease marks a Service's address of a family as unwanted.
-func (a *assignments) startRelease(h *holder, f family) {
-	t := h.leases[f]
+// startRelease marks an address of a Service as unwanted. t may be nil.
+func (a *assignments) startRelease(h *holder, t *allocation) {
 	if t == nil {
 		return
 	}
-	h.leases[f], h.mustMove[f] = nil, false
+	s, _ := h.slotOf(t)
+	h.put(s, nil)
 	h.leaving = append(h.leaving, t)
 	if t.successor == h {
 		t.successor = nil
@@ -254,7 +191,7 @@ func (a *assignments) retryAt(addr netip.Addr) {
 // markStale lets the next round retry the Services that request or hold an address.
 func (a *assignments) markStale(addr netip.Addr) {
 	for _, w := range a.waiting.requested[addr] {
-		w.stale = w.stale || w.choice != nil
+		w.stale = w.stale || w.choices != nil
 	}
 	if t := a.allocations[addr]; t != nil {
 		for _, h := range t.holders {
@@ -267,10 +204,9 @@ func (a *assignments) markStale(addr netip.Addr) {
 
 // home returns the pool that an allocation counts for, or nil if its pool is gone.
 func (a *assignments) home(t *allocation) *pool {
-	requested := ""
-	if slices.ContainsFunc(t.holders, func(h *holder) bool { return h.leases[t.family()] == t && h.pool == t.pool.Name }) {
-		requested = t.pool.Name
-	}
+	requested := slices.ContainsFunc(t.holders, func(h *holder) bool {
+		return h.wants(t) && slices.Contains(h.pools, t.pool.Name)
+	})
 	return a.pools.home(t.addr, t.pool.Name, requested)
 }
 

@@ -42,8 +42,8 @@ const choicesKnown = 4096
 
 // choiceOf returns the choice of a Service whose namespace has these labels, or nil if it requests a pool that does not exist.
 func (x *poolIndex) choiceOf(req *service.Request, namespace labels.Set) *choice {
-	if req.Pool != "" {
-		if p := x.byName[req.Pool]; p != nil {
+	if req.Pool() != "" {
+		if p := x.byName[req.Pool()]; p != nil {
 			return p.alone
 		}
 		return nil

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"net/netip"
-	"slices"
 
 	"github.com/google/btree"
 	"k8s.io/apimachinery/pkg/types"
@@ -82,10 +81,10 @@ type memory struct {
 // about 10 MiB.
 const remembered = 1 << 15
 
-// lastKey is a Service and one of its families.
+// lastKey is a Service and one of its slots.
 type lastKey struct {
 	types.NamespacedName
-	family family
+	slot
 }
 
 // lastAddress is the previous address of a Service.
@@ -114,21 +113,36 @@ func (m *memory) remember(k lastKey, last lastAddress) {
 	m.last[k] = last
 }
 
-// restore remembers the addresses that a Service had before it was restored from a backup: the first of each family.
+// restore remembers the addresses that a Service had before it was restored from a backup.
 func (m *memory) restore(key types.NamespacedName, all []service.Held) {
-	for _, h := range slices.Backward(all) {
-		m.remember(lastKey{key, familyOfAddr(h.Addr)}, lastAddress{addr: h.Addr, pool: h.Pool, restored: true})
+	var seen [families]int
+	for _, h := range all[:min(len(all), int(families)*service.MaxAddresses)] {
+		f := familyOfAddr(h.Addr)
+		m.remember(lastKey{key, slot{f, seen[f]}}, lastAddress{addr: h.Addr, pool: h.Pool, restored: true})
+		seen[f]++
 	}
 }
 
-// restored returns those of them that the Service has not got back yet.
-func (m *memory) restored(key types.NamespacedName) (addrs []netip.Addr) {
+// restored returns those of them that the Service has not got back yet for a request with so many parts.
+func (m *memory) restored(key types.NamespacedName, parts int) (addrs []netip.Addr) {
 	for f := range families {
-		if last := m.previous(lastKey{key, f}); last.restored {
-			addrs = append(addrs, last.addr)
+		for i := range parts {
+			if last := m.previous(lastKey{key, slot{f, i}}); last.restored {
+				addrs = append(addrs, last.addr)
+			}
 		}
 	}
 	return addrs
+}
+
+// withdrawn returns the addresses of a family that a Service has lost together with their pools.
+func (m *memory) withdrawn(key types.NamespacedName, f family) (all []lastAddress) {
+	for i := range service.MaxAddresses {
+		if last := m.previous(lastKey{key, slot{f, i}}); last.withdrawn {
+			all = append(all, last)
+		}
+	}
+	return all
 }
 
 func (m *memory) forget(k lastKey) {

@@ -145,7 +145,7 @@ func request(tb testing.TB, s string) service.Request {
 			req.Families = map[string][]corev1.IPFamily{"4": only4, "6": only6, "46": fourFirst, "64": sixFirst}[strings.TrimSuffix(option, "?")]
 			req.AllFamilies = !strings.HasSuffix(option, "?")
 		case "pool":
-			req.Pool = value
+			req.Pools = strings.Split(value, ",")
 		case "address":
 			for a := range strings.SplitSeq(value, ",") {
 				req.Addresses = append(req.Addresses, netip.MustParseAddr(a))

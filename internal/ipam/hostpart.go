@@ -18,25 +18,28 @@ func (a *assignments) resolve(req *service.Request, h *holder) []netip.Addr {
 	if !slices.ContainsFunc(req.Addresses, config.IsHostPart) {
 		return req.Addresses
 	}
-	out := slices.Clone(req.Addresses)
-	for i, host := range out {
-		if config.IsHostPart(host) {
-			out[i] = a.withHostPart(host, req, h)
+	var out []netip.Addr
+	for _, addr := range req.Addresses {
+		if config.IsHostPart(addr) {
+			addr = a.withHostPart(addr, req, h)
+		}
+		if !slices.Contains(out, addr) { // the request may also have it with its prefix
+			out = append(out, addr)
 		}
 	}
 	return out
 }
 
 func (a *assignments) withHostPart(host netip.Addr, req *service.Request, h *holder) netip.Addr {
-	if h != nil && h.leases[ipv6] != nil {
-		if t := h.leases[ipv6]; config.HostPart(t.addr) == host && t.owner == t.pool && (req.Pool == "" || req.Pool == t.pool.Name) {
+	for _, t := range h.wanted(ipv6) {
+		if config.HostPart(t.addr) == host && t.owner == t.pool && (req.Pool() == "" || req.Pool() == t.pool.Name) {
 			return t.addr
 		}
 	}
 	found, best := host, (*pool)(nil)
 	for _, r := range a.pools.ranges[ipv6] {
 		addr := within(r.IPRange, host)
-		if addr.IsValid() && (req.Pool == "" || req.Pool == r.pool.Name) && (best == nil || a.compareForHost(req, r.pool, best) < 0) {
+		if addr.IsValid() && (req.Pool() == "" || req.Pool() == r.pool.Name) && (best == nil || a.compareForHost(req, r.pool, best) < 0) {
 			found, best = addr, r.pool
 		}
 	}

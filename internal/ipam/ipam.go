@@ -13,10 +13,11 @@
 // An Allocator answers requests. Its parts are
 //
 //   - assignments: which Service holds which address
+//   - holder: the addresses of one Service, each in the slot for a part of its request
 //   - poolIndex and choice: which pools may serve a Service
 //   - stock and memory: the free addresses of a pool, and who had which address before
 //   - namespaces, users and groups: quotas, addresses that are used elsewhere, and shared addresses
-//   - selection: the best addresses for one request, or why there are none
+//   - selection: the best addresses for one part of a request, or why there are none
 //   - waiting: the Services that lack an address, in the order in which they are served
 //   - orders: what Services wait for from the source of a pool, such as a DHCP server
 package ipam
@@ -108,6 +109,9 @@ func (a *Allocator) setLabels(name string, known bool, set labels.Set) {
 // excludes only if another one is available. If not all addresses are available, a request with AllFamilies gets none; any
 // other gets the available ones. A Service that lacks an address waits: see Serve. Allocate ignores req.Held: see Seat.
 //
+// All this holds for each of the request's Parts on its own. If the Service has more addresses of a family than it
+// requests, it releases the surplus only when it has all requested ones.
+//
 // It prefers a requested address, then the Service's previous address, also from req.Restored. Then it uses the
 // requested pool or else the pools that select the Service, followed by those for any Service, in the order of
 // config.ComparePools. If possible, both families come from the same pool. A Service with a sharing key shares an
@@ -121,32 +125,60 @@ func (a *Allocator) allocate(req service.Request, o outcome) Result {
 	h := a.holders[req.Key]
 	asked := req.Addresses
 	req.Addresses = a.resolve(&req, h)
+	parts := req.Parts()
 	if h != nil {
-		a.updateRequest(h, &req)
+		a.updateRequest(h, &req, parts)
 	} else {
 		a.memory.restore(req.Key, req.Restored)
 	}
-	s := selection{assignments: &a.assignments, req: &req, holder: h, lacks: h.lacks(&req), outcome: o}
-	refusal := a.fill(&s)
-	if refusal != nil && (req.Fault == nil || s.lost()) {
-		w := &waiter{request: &req, asked: asked, choice: s.choice, lost: s.lost()}
-		w.wanted = slices.Concat(req.Addresses, a.memory.restored(req.Key))
-		a.waiting.add(w)
-		if s.order.pool != nil {
-			a.await(w, s.order)
+	w := waiter{request: &req, parts: parts, asked: asked}
+	refusal, order := req.Fault, pick{}
+	if req.Fault == nil {
+		refusal, order = a.fillParts(&w, o)
+	}
+	h = a.holders[req.Key]
+	if w.lost = a.lost(req.Key, h.lacking(parts)); refusal != nil && (req.Fault == nil || w.lost) {
+		w.wanted = slices.Concat(req.Addresses, a.memory.restored(req.Key, len(parts)))
+		waiting := new(w)
+		a.waiting.add(waiting)
+		if order.pool != nil {
+			a.await(waiting, order)
 		}
 	}
-	return result(&req, s.holder, refusal)
+	return result(&req, h, refusal)
 }
 
-// fill allocates what the Service lacks, and returns a refusal if something remains.
+// fillParts allocates what a Service lacks. If something remains, it returns a refusal and what to order from a source,
+// and stores the pools that can help in w.
+func (a *Allocator) fillParts(w *waiter, o outcome) (refusal *service.Refusal, order pick) {
+	if len(w.request.Families) == 0 {
+		return noFamily, order
+	}
+	var refusals []*service.Refusal
+	for i := range w.parts {
+		s := a.selectFor(w, i)
+		if i == 0 { // only the first part can order an address: see findPools
+			s.outcome = o
+		}
+		if why := a.fill(&s); why != nil {
+			refusals = append(refusals, why)
+			w.setChoice(i, s.choice)
+		}
+		if i == 0 {
+			order = s.order
+		}
+	}
+	h := a.holders[w.request.Key]
+	if len(refusals) > 0 {
+		a.swap(a.swappers(h, w.parts))
+	}
+	a.releaseSurplus(h, w.parts)
+	return join(refusals...), order
+}
+
+// fill allocates what a part of a request lacks, and returns a refusal if something remains.
 func (a *Allocator) fill(s *selection) *service.Refusal {
-	switch {
-	case s.req.Fault != nil:
-		return s.req.Fault
-	case len(s.req.Families) == 0:
-		return noFamily
-	case s.lacks == [families]bool{}:
+	if s.lacks == [families]bool{} {
 		return nil
 	}
 	picks, why := s.choose()
@@ -161,33 +193,29 @@ func (a *Allocator) fill(s *selection) *service.Refusal {
 			*four = pick{}
 		}
 	}
-	refusal := join(s.req.Families, why)
+	primary := familyOf(s.req.Families[0])
+	refusal := join(why[primary], why[1-primary])
 	for f, one := range picks {
 		if one.pool == nil || refusal != nil && s.req.AllFamilies {
 			continue
 		}
 		if s.holder == nil {
-			s.holder = a.newHolder(s.req)
+			s.holder = a.newHolder(s.whole)
 		}
-		a.startRelease(s.holder, family(f))
-		a.take(s.holder, family(f), one)
-		s.lacks[f] = false
-	}
-	if refusal != nil {
-		a.swap(a.swappers(s.holder, s.req))
+		a.take(s.holder, slot{family(f), s.part}, one)
 	}
 	return refusal
 }
 
 // take assigns a selected address to a Service.
-func (a *Allocator) take(h *holder, f family, one pick) {
+func (a *Allocator) take(h *holder, s slot, one pick) {
 	if one.shared == nil {
 		if !one.addr.IsValid() {
-			one.addr = one.pool.free[f].next(a.waiting.requested)
+			one.addr = one.pool.free[s.family].next(a.waiting.requested)
 		}
 		one.shared = a.newAllocation(one.addr, one.pool)
 	}
-	a.addHolder(one.shared, h)
+	a.addHolder(one.shared, h, s.part)
 }
 
 func result(req *service.Request, h *holder, refusal *service.Refusal) Result {
@@ -196,10 +224,9 @@ func result(req *service.Request, h *holder, refusal *service.Refusal) Result {
 	}
 	var all []*allocation
 	for _, name := range req.Families {
-		if t := h.leases[familyOf(name)]; t != nil && t.successor != h {
-			all = append(all, t)
-		}
+		all = append(all, h.wanted(familyOf(name))...)
 	}
+	all = slices.DeleteFunc(all, func(t *allocation) bool { return t.successor == h })
 	return Result{leasesOf(all), leasesOf(h.leaving), refusal}
 }
 
@@ -209,7 +236,7 @@ func result(req *service.Request, h *holder, refusal *service.Refusal) Result {
 //
 // A Service keeps an address that Herald assigned (Held.Given) even if other holders may no longer share it. The later ones are
 // returned too, and move when they can get another address. An address that another client assigned is kept only if a pool
-// contains it and it is not used.
+// contains it, it is not used, and the request has room for it.
 func (a *Allocator) Seat(req service.Request) []Unseated {
 	var refused []Unseated
 	for _, held := range req.Held {
@@ -232,12 +259,12 @@ func (a *Allocator) seat(req *service.Request, held service.Held) Unseated {
 	case t != nil && !held.Given && !t.admits(&req.Sharing):
 		return Unseated{Held: held, Reason: AddressInUse, Holder: t.holders[0].key}
 	}
-	p := a.pools.home(held.Addr, held.Pool, req.Pool)
-	second := h != nil && h.leases[f] != nil
+	p := a.pools.home(held.Addr, held.Pool, slices.Contains(req.Pools, held.Pool))
+	has := len(h.wanted(f))
 	switch {
 	case t == nil && (p == nil || !held.Given && a.pools.of(held.Addr) == nil):
 		return Unseated{Held: held, Reason: PoolGone}
-	case second && !(held.Given && (t != nil && t.outdated() || t == nil && a.pools.outdated(held.Addr, p))):
+	case has >= service.MaxAddresses || !held.Given && has >= max(1, len(slotsOf(req.Parts(), f))):
 		return Unseated{Held: held, Reason: ExtraAddress}
 	case t == nil:
 		t = a.newAllocation(held.Addr, p)
@@ -245,12 +272,12 @@ func (a *Allocator) seat(req *service.Request, held service.Held) Unseated {
 	if h == nil {
 		h = a.newHolder(req)
 	}
-	if second {
-		a.addOutdated(t, h)
-		return Unseated{}
-	}
-	a.addHolder(t, h)
-	if h.mustMove[f] = !t.keeps(h); h.mustMove[f] {
+	a.addHolder(t, h, h.emptySlot(f).part)
+	switch {
+	case has > 0 && t.outdated(): // the Service has got its replacement before: see Outdated
+		a.startRelease(h, t)
+	case !t.keeps(h):
+		h.setMustMove(t, true)
 		return Unseated{Held: held, Reason: AddressInUse, Holder: t.holders[0].key}
 	}
 	return Unseated{}
@@ -305,52 +332,15 @@ func (a *Allocator) Holders(addr netip.Addr) (keys []types.NamespacedName) {
 // Clients may use them as long as nodes have that prefix.
 func (a *Allocator) Outdated(key types.NamespacedName) []Lease {
 	h := a.holders[key]
-	if h == nil || h.leases[ipv6] == nil {
+	if h == nil {
 		return nil
 	}
-	return leasesOf(slices.DeleteFunc(slices.Clone(h.leaving), func(t *allocation) bool { return !t.outdated() || t.pool != h.leases[ipv6].pool }))
+	return leasesOf(slices.DeleteFunc(slices.Clone(h.leaving), func(t *allocation) bool {
+		return !t.outdated() || !slices.ContainsFunc(h.wanted(ipv6), func(now *allocation) bool { return now.pool == t.pool })
+	}))
 }
 
-// IsOutdated reports whether a Service still has an address with an earlier prefix of its pool, and none with the current one.
+// IsOutdated reports whether a Service still has an address with an earlier prefix of its pool, and no replacement.
 func (a *Allocator) IsOutdated(key types.NamespacedName) bool {
-	h := a.holders[key]
-	return h != nil && h.leases[ipv6] != nil && h.leases[ipv6].outdated()
-}
-
-// updateRequest applies a new request of a holder. The holder keeps its addresses, except those of families that it no longer
-// requests, and those that an older Service of another Herald holds too. It takes back addresses that it was about to release
-// if it wants them again.
-func (a *Allocator) updateRequest(h *holder, req *service.Request) {
-	before := h.pool
-	changed := h.update(req)
-	for _, t := range h.leases {
-		if t != nil && h.pool != before {
-			a.recount(t)
-		}
-	}
-	for f, t := range h.leases {
-		switch {
-		case t == nil:
-		case !slices.Contains(req.Families, familyNames[f]) || a.users.precede(h, t.addr):
-			a.startRelease(h, family(f))
-		case changed || h.mustMove[f]:
-			h.mustMove[f] = !t.keeps(h)
-		}
-	}
-	for _, t := range slices.Clone(h.leaving) {
-		f := t.family()
-		now := h.leases[f]
-		if !slices.Contains(req.Families, familyNames[f]) || !t.keeps(h) || a.users.precede(h, t.addr) || now != nil && (now.meets(req, h) || !t.meets(req, h)) {
-			continue
-		}
-		a.startRelease(h, f)
-		h.leaving = slices.DeleteFunc(h.leaving, func(x *allocation) bool { return x == t })
-		h.leases[f] = t
-	}
-	if changed {
-		for _, t := range h.allocations() {
-			a.groups.update(t)
-			a.retryAt(t.addr)
-		}
-	}
+	return slices.ContainsFunc(a.holders[key].wanted(ipv6), (*allocation).outdated)
 }

@@ -2,6 +2,7 @@ package ipam
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -37,12 +38,54 @@ type modelUser struct {
 type modelService struct {
 	req       service.Request
 	asked     []netip.Addr // req.Addresses before resolve
-	has       map[corev1.IPFamily]netip.Addr
-	mustMove  map[corev1.IPFamily]bool // it may no longer share its address
-	successor map[corev1.IPFamily]bool // previous holders are still releasing its new address after a swap
+	has       map[slot]netip.Addr
+	mustMove  map[netip.Addr]bool // it may no longer share the address
+	successor map[netip.Addr]bool // previous holders are still releasing the address after a swap
 	leaving   []netip.Addr
 	waits     bool
 	lost      bool
+}
+
+// slotOf returns the slot of an address, and whether the Service has it and is not releasing it.
+func (s *modelService) slotOf(a netip.Addr) (slot, bool) {
+	for at, has := range s.has {
+		if has == a {
+			return at, true
+		}
+	}
+	return slot{}, false
+}
+
+// wanted returns the addresses of a family that the Service is not releasing, in the order of their slots.
+func (s *modelService) wanted(f family) (all []netip.Addr) {
+	for _, a := range s.has {
+		if familyOfAddr(a) == f {
+			all = append(all, a)
+		}
+	}
+	slices.SortFunc(all, func(x, y netip.Addr) int {
+		first, _ := s.slotOf(x)
+		second, _ := s.slotOf(y)
+		return first.part - second.part
+	})
+	return all
+}
+
+// slots returns the slots of a family that the Service requests.
+func (s *modelService) slots(f family) []slot { return slotsOf(s.req.Parts(), f) }
+
+// requested returns the address that the Service requests for a slot, or the zero Addr.
+func (s *modelService) requested(at slot) netip.Addr {
+	return s.req.Parts()[at.part].Address(familyNames[at.family])
+}
+
+// drop removes an address from its slot.
+func (s *modelService) drop(a netip.Addr) {
+	if at, has := s.slotOf(a); has {
+		delete(s.has, at)
+	}
+	delete(s.mustMove, a)
+	delete(s.successor, a)
 }
 
 func newModel(seen map[string]bool) *model {
@@ -55,7 +98,7 @@ func newModel(seen map[string]bool) *model {
 func (m *model) service(req *service.Request) *modelService {
 	s := m.services[req.Key]
 	if s == nil {
-		s = &modelService{has: map[corev1.IPFamily]netip.Addr{}, mustMove: map[corev1.IPFamily]bool{}, successor: map[corev1.IPFamily]bool{}}
+		s = &modelService{has: map[slot]netip.Addr{}, mustMove: map[netip.Addr]bool{}, successor: map[netip.Addr]bool{}}
 		m.services[req.Key] = s
 	}
 	return s
@@ -82,8 +125,8 @@ func (m *model) owner(a netip.Addr) (config.Pool, bool) {
 // tenants returns the holders of an address, and those of them that are not releasing it.
 func (m *model) tenants(a netip.Addr) (all, staying []*modelService) {
 	for _, s := range m.services {
-		switch {
-		case s.has[service.FamilyOf(a)] == a:
+		switch _, has := s.slotOf(a); {
+		case has:
 			all, staying = append(all, s), append(staying, s)
 		case slices.Contains(s.leaving, a):
 			all = append(all, s)
@@ -124,28 +167,37 @@ func (m *model) resolve(req *service.Request) []netip.Addr {
 		}
 		var found []netip.Addr
 		for _, a := range m.addresses {
-			if owner, owned := m.owner(a); owned && config.HostPart(a) == host && (req.Pool == "" || req.Pool == owner.Name) {
+			if owner, owned := m.owner(a); owned && config.HostPart(a) == host && (req.Pool() == "" || req.Pool() == owner.Name) {
 				found = append(found, a)
 			}
 		}
 		if len(found) == 0 {
 			continue
 		}
-		has := m.service(req).has[corev1.IPv6Protocol]
+		has := m.service(req).wanted(ipv6)
 		out[i] = slices.MinFunc(found, func(x, y netip.Addr) int {
 			return slices.Compare(m.rankForHost(req, x, has), m.rankForHost(req, y, has))
 		})
 		m.seen["a host part is resolved"] = true
 	}
-	return out
+	var distinct []netip.Addr
+	for _, a := range out {
+		if !slices.Contains(distinct, a) {
+			distinct = append(distinct, a)
+		}
+	}
+	return distinct
 }
 
-func (m *model) rankForHost(req *service.Request, a, has netip.Addr) []int {
+func (m *model) rankForHost(req *service.Request, a netip.Addr, has []netip.Addr) []int {
 	owner, _ := m.owner(a)
+	if i := slices.Index(has, a); i >= 0 && m.counts[a] == owner.Name {
+		return []int{0, i}
+	}
 	selected, restricted := owner.Selects(req.Key.Namespace, m.namespaces[req.Key.Namespace], req.Labels)
 	serves := !owner.Drain && (selected || !restricted)
 	return []int{
-		no(a == has && m.counts[a] == owner.Name), no(serves), no(serves && selected), no(serves && owner.FollowsNodes()),
+		1, no(serves), no(serves && selected), no(serves && owner.FollowsNodes()),
 		slices.IndexFunc(m.pools, func(p config.Pool) bool { return p.Name == owner.Name }), slices.Index(m.addresses, a),
 	}
 }
@@ -172,68 +224,117 @@ func (m *model) mustYield(s *modelService, a netip.Addr) bool {
 	})
 }
 
-// meetsRequest reports whether an address meets a Service's request.
-func (m *model) meetsRequest(s *modelService, a netip.Addr) bool {
-	f := service.FamilyOf(a)
-	if s.has[f] == a && (s.mustMove[f] || s.successor[f]) {
+// meetsRequest reports whether an address meets a part of a Service's request.
+func (m *model) meetsRequest(s *modelService, part int, a netip.Addr) bool {
+	req := s.req.Parts()[part]
+	if s.mustMove[a] || s.successor[a] {
 		return false
 	}
-	if requested := s.req.Address(f); requested.IsValid() {
+	if requested := req.Address(service.FamilyOf(a)); requested.IsValid() {
 		return a == requested || requested == config.HostPart(a)
 	}
 	from, _ := m.pool(m.counts[a])
 	if owner, _ := m.owner(a); from.Renumber && owner.Name != from.Name || m.outdated(a) {
 		return false
 	}
-	return s.req.Pool == "" || m.counts[a] == s.req.Pool
+	return req.Pool() == "" || m.counts[a] == req.Pool()
 }
 
-func (m *model) lacking(s *modelService) (lacks []corev1.IPFamily) {
-	for _, f := range s.req.Families {
-		if a, has := s.has[f]; !has || !m.meetsRequest(s, a) {
+// lacks reports whether a requested slot does not have the requested address.
+func (m *model) lacks(s *modelService, at slot) bool {
+	a, has := s.has[at]
+	return !has || !m.meetsRequest(s, at.part, a)
+}
+
+// lacking returns the families for which a part of the request is not met.
+func (m *model) lacking(s *modelService, part int) (lacks []corev1.IPFamily) {
+	for _, f := range s.req.Parts()[part].Families {
+		if m.lacks(s, slot{familyOf(f), part}) {
 			lacks = append(lacks, f)
 		}
 	}
 	return lacks
 }
 
+// lackingSlots returns all slots for which the request is not met.
+func (m *model) lackingSlots(s *modelService) []slot {
+	return slices.DeleteFunc(append(s.slots(ipv4), s.slots(ipv6)...), func(at slot) bool { return !m.lacks(s, at) })
+}
+
+// needs reports whether an address is in a requested slot, and meets the request.
+func (m *model) needs(s *modelService, a netip.Addr) bool {
+	at, has := s.slotOf(a)
+	return has && slices.Contains(s.slots(at.family), at) && !m.lacks(s, at)
+}
+
 // keeps reports whether a Service may share an address with the holders that stay.
 func (m *model) keeps(s *modelService, a netip.Addr) bool {
 	_, staying := m.tenants(a)
-	staying = slices.DeleteFunc(staying, func(x *modelService) bool { return x.mustMove[service.FamilyOf(a)] })
+	staying = slices.DeleteFunc(staying, func(x *modelService) bool { return x.mustMove[a] })
 	return share(staying, s, &s.req.Sharing)
 }
 
-// startRelease marks the address of a Service as unwanted.
-func (m *model) startRelease(s *modelService, f corev1.IPFamily) {
-	if a, has := s.has[f]; has {
+// startRelease marks an address of a Service as unwanted. It may be the zero Addr.
+func (m *model) startRelease(s *modelService, a netip.Addr) {
+	if a.IsValid() {
 		s.leaving = append(s.leaving, a)
+		s.drop(a)
 	}
-	delete(s.has, f)
-	delete(s.mustMove, f)
-	delete(s.successor, f)
 }
 
 // updateRequest applies a new request. changed means that its sharing rules differ.
 func (m *model) updateRequest(s *modelService, changed bool) {
-	for _, f := range []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol} {
-		a, has := s.has[f]
-		switch {
-		case !has:
-		case !slices.Contains(s.req.Families, f) || m.mustYield(s, a):
-			m.startRelease(s, f)
-		case changed || s.mustMove[f]:
-			s.mustMove[f] = !m.keeps(s, a)
+	for f := range families {
+		for _, a := range s.wanted(f) {
+			switch {
+			case len(s.slots(f)) == 0 || m.mustYield(s, a):
+				m.startRelease(s, a)
+			case changed || s.mustMove[a]:
+				s.mustMove[a] = !m.keeps(s, a)
+			}
 		}
+		m.arrange(s, f)
 	}
 	for _, a := range slices.Clone(s.leaving) {
-		f := service.FamilyOf(a)
-		now, has := s.has[f]
-		if slices.Contains(s.req.Families, f) && m.keeps(s, a) && !m.mustYield(s, a) && (!has || !m.meetsRequest(s, now) && m.meetsRequest(s, a)) {
-			m.startRelease(s, f)
-			s.leaving = slices.DeleteFunc(slices.Clone(s.leaving), func(x netip.Addr) bool { return x == a })
-			s.has[f] = a
+		slots := s.slots(familyOfAddr(a))
+		i := slices.IndexFunc(slots, func(at slot) bool { return m.lacks(s, at) && m.meetsRequest(s, at.part, a) })
+		if i < 0 {
+			i = slices.IndexFunc(slots, func(at slot) bool { return !s.has[at].IsValid() })
 		}
+		if i >= 0 && m.keeps(s, a) && !m.mustYield(s, a) {
+			m.startRelease(s, s.has[slots[i]])
+			s.leaving = slices.DeleteFunc(slices.Clone(s.leaving), func(x netip.Addr) bool { return x == a })
+			s.has[slots[i]] = a
+		}
+	}
+}
+
+// arrange puts the addresses of a family into slots: each time the pair of slot and address that suits best.
+func (m *model) arrange(s *modelService, f family) {
+	left, empty := s.wanted(f), s.slots(f)
+	maps.DeleteFunc(s.has, func(at slot, _ netip.Addr) bool { return at.family == f })
+	for len(left) > 0 && len(empty) > 0 {
+		var pairs [][]int
+		for i, at := range empty {
+			requested := s.requested(at)
+			owner := s.req.Parts()[at.part].Pool()
+			for j, a := range left {
+				samePool := m.counts[a] == owner
+				if requested.IsValid() {
+					p, _ := m.owner(requested)
+					samePool = samePool || m.counts[a] == p.Name
+				}
+				likeness := slices.Index([]bool{m.meetsRequest(s, at.part, a), a == requested, samePool, true}, true)
+				pairs = append(pairs, []int{likeness, i, j})
+			}
+		}
+		best := slices.MinFunc(pairs, slices.Compare)
+		i, j := best[1], best[2]
+		s.has[empty[i]] = left[j]
+		empty, left = slices.Delete(empty, i, i+1), slices.Delete(left, j, j+1)
+	}
+	for i, a := range left {
+		s.has[slot{f, len(s.slots(f)) + i}] = a
 	}
 }
 
@@ -248,10 +349,11 @@ type option struct {
 
 // options returns the addresses of a family that a Service may get, the preferred ones first. Of the free addresses of a pool,
 // only the next one and the Service's previous one count.
-func (m *model) options(s *modelService, f corev1.IPFamily) []option {
+func (m *model) options(s *modelService, part int, f corev1.IPFamily) []option {
+	req, at := s.req.Parts()[part], slot{familyOf(f), part}
 	var found []option
-	requested, last := s.req.Address(f), m.last[lastKey{s.req.Key, familyOf(f)}]
-	if a, has := s.has[f]; has && m.outdated(a) {
+	requested, last := req.Address(f), m.last[lastKey{s.req.Key, at}]
+	if a, has := s.has[at]; has && m.outdated(a) {
 		last = lastAddress{addr: a, pool: m.counts[a]}
 	}
 	if from, _ := m.pool(last.pool); from.IsOutdated(last.addr) {
@@ -260,7 +362,7 @@ func (m *model) options(s *modelService, f corev1.IPFamily) []option {
 			m.seen["a Service keeps its host part"] = true
 		}
 	}
-	for _, p := range m.candidates(&s.req, requested.IsValid()) {
+	for _, p := range m.candidates(req, requested.IsValid()) {
 		next := m.next(p, f)
 		for _, a := range m.addresses {
 			owner, exists := m.owner(a)
@@ -285,7 +387,7 @@ func (m *model) options(s *modelService, f corev1.IPFamily) []option {
 				}
 			} else if a != next && !one.previous && a != requested {
 				continue
-			} else if m.makesRoom(s, f, p) {
+			} else if m.makesRoom(s, at, p) {
 				one.cost = 0
 			}
 			if m.room(s, one) {
@@ -318,10 +420,10 @@ func (m *model) next(p config.Pool, f corev1.IPFamily) netip.Addr {
 	return netip.Addr{}
 }
 
-// makesRoom reports whether a new address of the family replaces one of the same pool, so that the quota count stays the same.
-func (m *model) makesRoom(s *modelService, f corev1.IPFamily, p config.Pool) bool {
-	a, has := s.has[f]
-	if !has || m.counts[a] != p.Name || m.outdated(a) || !slices.Contains(m.lacking(s), f) {
+// makesRoom reports whether a new address in a slot replaces one of the same pool, so that the quota count stays the same.
+func (m *model) makesRoom(s *modelService, at slot, p config.Pool) bool {
+	a, has := s.has[at]
+	if !has || m.counts[a] != p.Name || m.outdated(a) || !m.lacks(s, at) {
 		return false
 	}
 	all, _ := m.tenants(a)
@@ -337,8 +439,8 @@ func (m *model) candidates(req *service.Request, anyByAddress bool) []config.Poo
 	for _, p := range m.pools {
 		selected, restricted := p.Selects(req.Key.Namespace, m.namespaces[req.Key.Namespace], req.Labels)
 		switch {
-		case p.Drain || restricted && !selected || req.Pool != "" && req.Pool != p.Name:
-		case !p.AutoAssign && req.Pool == "" && !anyByAddress:
+		case p.Drain || restricted && !selected || req.Pool() != "" && req.Pool() != p.Name:
+		case !p.AutoAssign && req.Pool() == "" && !anyByAddress:
 		case selected:
 			selecting = append(selecting, p)
 		default:
@@ -366,16 +468,17 @@ func (m *model) room(s *modelService, all ...option) bool {
 
 // best returns the options to assign for the missing families: if possible the best pair, else one option, preferably for a
 // family with a requested address.
-func (m *model) best(s *modelService, lacks []corev1.IPFamily) []option {
+func (m *model) best(s *modelService, part int) []option {
+	req, lacks := s.req.Parts()[part], m.lacking(s, part)
 	options := map[corev1.IPFamily][]option{}
 	for _, f := range lacks {
-		options[f] = m.options(s, f)
+		options[f] = m.options(s, part, f)
 	}
 	var pairs [][]int
 	for i, x := range options[corev1.IPv4Protocol] {
 		for j, y := range options[corev1.IPv6Protocol] {
 			if m.room(s, x, y) {
-				pairs = append(pairs, m.rank(s, i, x, j, y))
+				pairs = append(pairs, m.rank(req, i, x, j, y))
 			}
 		}
 	}
@@ -385,11 +488,11 @@ func (m *model) best(s *modelService, lacks []corev1.IPFamily) []option {
 	}
 	order := slices.Sorted(slices.Values(lacks))
 	slices.SortStableFunc(order, func(x, y corev1.IPFamily) int {
-		return no(s.req.Address(x).IsValid()) - no(s.req.Address(y).IsValid())
+		return no(req.Address(x).IsValid()) - no(req.Address(y).IsValid())
 	})
 	for _, f := range order {
 		if len(options[f]) > 0 {
-			return []option{m.single(s, f, options[f])}
+			return []option{m.single(s, slot{1 - familyOf(f), part}, options[f])}
 		}
 	}
 	return nil
@@ -397,13 +500,13 @@ func (m *model) best(s *modelService, lacks []corev1.IPFamily) []option {
 
 // rank compares pairs; lower is better. Previous addresses come first, then pairs from the same pool, then shared addresses,
 // then the order of options, IPv4 before IPv6. The last two elements are the indexes.
-func (m *model) rank(s *modelService, i int, x option, j int, y option) []int {
+func (m *model) rank(req *service.Request, i int, x option, j int, y option) []int {
 	same := x.pool.Name == y.pool.Name
 	had := []int{no(x.previous) + no(y.previous), no(x.previous)}
 	switch {
 	case x.previous || y.previous:
 		return append(had, no(same), no(x.shared && !x.previous || y.shared && !y.previous), i, j)
-	case len(s.req.Addresses) > 0: // the other family has no other option
+	case len(req.Addresses) > 0: // the other family has no other option
 		return append(had, no(same), no(x.shared), no(y.shared), i, j)
 	case same:
 		return append(had, 0, no(x.shared)+no(y.shared), i, j)
@@ -422,12 +525,10 @@ func no(b bool) int {
 
 // single returns the best option for one family: the previous address, then one from the pool of the other family's address,
 // then a shared one, then the first.
-func (m *model) single(s *modelService, f corev1.IPFamily, options []option) option {
+func (m *model) single(s *modelService, other slot, options []option) option {
 	beside := ""
-	for other, a := range s.has {
-		if other != f && !slices.Contains(m.lacking(s), other) {
-			beside = m.counts[a]
-		}
+	if a := s.has[other]; m.needs(s, a) {
+		beside = m.counts[a]
 	}
 	rank := func(o option) int { return 4*no(o.previous) + 2*no(o.pool.Name == beside) + no(o.shared) }
 	return slices.MinFunc(options, func(x, y option) int { return rank(x) - rank(y) })
@@ -439,7 +540,7 @@ func (m *model) allocate(req service.Request) (met bool) {
 	req.Addresses = m.resolve(&req)
 	s := m.service(&req)
 	s.asked = asked
-	changed, repooled := !sameSharing(&s.req.Sharing, &req.Sharing), s.req.Pool != req.Pool
+	changed, repooled := !sameSharing(&s.req.Sharing, &req.Sharing), !slices.Equal(s.req.Pools, req.Pools)
 	s.req = req
 	if repooled {
 		for _, a := range s.has {
@@ -448,51 +549,84 @@ func (m *model) allocate(req service.Request) (met bool) {
 	}
 	m.updateRequest(s, changed)
 	s.waits, s.lost = false, false
-	lacks := m.lacking(s)
-	if req.Fault != nil {
-		for _, f := range lacks {
-			s.lost = s.lost || m.last[lastKey{req.Key, familyOf(f)}].withdrawn
+	if req.Fault == nil {
+		met = true
+		for part := range req.Parts() {
+			met = m.fill(s, part) && met
 		}
-		s.waits = s.lost
-		return false
+		if !met {
+			m.swapAddresses(m.swap(s))
+		}
+		m.releaseSurplus(s)
 	}
-	picks := m.best(s, lacks)
+	for _, at := range m.lackingSlots(s) {
+		s.lost = s.lost || m.last[lastKey{req.Key, at}].withdrawn
+	}
+	s.waits = !met && (req.Fault == nil || s.lost)
+	return met
+}
+
+// fill assigns what a part of a request lacks, and reports whether it is met.
+func (m *model) fill(s *modelService, part int) (met bool) {
+	lacks, picks := m.lacking(s, part), m.best(s, part)
 	met = len(picks) == len(lacks)
 	for _, f := range lacks {
-		m.seen["a Service keeps an address that it may no longer share"] = m.seen["a Service keeps an address that it may no longer share"] || !met && s.mustMove[f]
-	}
-	if met || !req.AllFamilies {
-		for _, one := range picks {
-			m.startRelease(s, service.FamilyOf(one.addr))
-			m.enter(s, one.addr, one.pool.Name)
+		if !met && s.mustMove[s.has[slot{familyOf(f), part}]] {
+			m.seen["a Service keeps an address that it may no longer share"] = true
 		}
 	}
-	if !met {
-		m.swapAddresses(m.swap(s))
+	if !met && s.req.Parts()[part].AllFamilies {
+		return false
 	}
-	s.waits = !met
-	for _, f := range m.lacking(s) {
-		s.lost = s.lost || m.last[lastKey{req.Key, familyOf(f)}].withdrawn
+	for _, one := range picks {
+		at := slot{familyOfAddr(one.addr), part}
+		if part > 0 && one.shared {
+			m.seen["a second address is shared"] = true
+		}
+		if part > 0 && s.has[at].IsValid() {
+			m.seen["a second address is replaced"] = true
+		}
+		m.enter(s, at, one.addr, one.pool.Name)
 	}
 	return met
+}
+
+// releaseSurplus releases the addresses that are not requested, in each family in which the request is met.
+func (m *model) releaseSurplus(s *modelService) {
+	for f := range families {
+		met := !slices.ContainsFunc(s.slots(f), func(at slot) bool { return m.lacks(s, at) })
+		for _, a := range s.wanted(f) {
+			if at, _ := s.slotOf(a); at.part < len(s.slots(f)) {
+				continue
+			}
+			if met {
+				m.startRelease(s, a)
+			} else {
+				m.seen["a surplus stays until the request is met"] = true
+			}
+		}
+	}
 }
 
 // restore returns withdrawn addresses to waiting Services, the oldest first.
 func (m *model) restore() {
 	for _, s := range m.waiting() {
 		for _, f := range s.req.Families {
-			last := m.last[lastKey{s.req.Key, familyOf(f)}]
-			if _, has := s.has[f]; has || !s.lost || !last.withdrawn || len(m.usersOf(last.addr)) > 0 {
-				continue
+			var withdrawn []lastAddress
+			for part := range service.MaxAddresses {
+				if last := m.last[lastKey{s.req.Key, slot{familyOf(f), part}}]; s.lost && last.withdrawn {
+					withdrawn = append(withdrawn, last)
+				}
 			}
-			all, _ := m.tenants(last.addr)
-			home, ok := m.home(last.addr, last.pool, s.req.Pool)
-			if len(all) > 0 {
-				home, ok = m.counts[last.addr], share(all, nil, &s.req.Sharing)
-			}
-			if ok {
-				m.seen["a Service gets a withdrawn address again"] = true
-				m.enter(s, last.addr, home)
+			for _, last := range withdrawn {
+				if all, _ := m.tenants(last.addr); len(m.usersOf(last.addr)) > 0 || !share(all, nil, &s.req.Sharing) {
+					continue
+				}
+				req := s.req
+				req.Held = []service.Held{{Addr: last.addr, Pool: last.pool, Given: true}}
+				if m.seat(req) == 0 {
+					m.seen["a Service gets a withdrawn address again"] = true
+				}
 			}
 		}
 	}
@@ -513,31 +647,35 @@ func (m *model) waiting() (all []*modelService) {
 
 func sameSharing(x, y *service.Sharing) bool { return x.Key == "" && y.Key == "" || x.Equal(y) }
 
-func (m *model) enter(s *modelService, a netip.Addr, pool string) {
-	s.has[service.FamilyOf(a)], m.counts[a] = a, pool
+func (m *model) enter(s *modelService, at slot, a netip.Addr, pool string) {
+	m.startRelease(s, s.has[at])
+	s.has[at], m.counts[a] = a, pool
 	m.freed = slices.DeleteFunc(m.freed, func(x netip.Addr) bool { return x == a })
-	delete(m.last, lastKey{s.req.Key, familyOfAddr(a)})
+	delete(m.last, lastKey{s.req.Key, at})
 }
 
 // swap returns the Services that can swap addresses so that each gets its requested one, or nil.
 func (m *model) swap(s *modelService) []*modelService {
-	if len(s.has) == 0 && len(s.leaving) == 0 {
+	if len(s.has) == 0 && len(s.leaving) == 0 || len(s.req.Addresses) == 0 {
 		return nil
 	}
 	all, wanted := []*modelService{s}, map[netip.Addr]bool{}
 	for i := 0; i < len(all); i++ {
-		for _, f := range m.lacking(all[i]) {
-			a := all[i].req.Address(f)
-			if !a.IsValid() || wanted[a] || !m.swappable(all[i], f, a) {
+		for _, at := range m.lackingSlots(all[i]) {
+			a := all[i].requested(at)
+			if !a.IsValid() || wanted[a] || !m.swappable(all[i], at, a) {
 				return nil
 			}
 			wanted[a] = true
 			holders, _ := m.tenants(a)
 			for _, other := range holders {
+				if m.needs(other, a) {
+					return nil
+				}
 				if slices.Contains(all, other) {
 					continue
 				}
-				if !other.waits || !slices.Contains(m.lacking(other), f) {
+				if !other.waits || other.req.Fault != nil {
 					return nil
 				}
 				all = append(all, other)
@@ -547,7 +685,7 @@ func (m *model) swap(s *modelService) []*modelService {
 	return all
 }
 
-func (m *model) swappable(s *modelService, f corev1.IPFamily, a netip.Addr) bool {
+func (m *model) swappable(s *modelService, at slot, a netip.Addr) bool {
 	owner, exists := m.owner(a)
 	candidates := m.candidates(&s.req, true)
 	if !exists || !slices.ContainsFunc(candidates, func(p config.Pool) bool { return p.Name == owner.Name }) || m.taken(a, s.req.Key) {
@@ -555,30 +693,31 @@ func (m *model) swappable(s *modelService, f corev1.IPFamily, a netip.Addr) bool
 	}
 	holders, staying := m.tenants(a)
 	if len(holders) > len(staying) || slices.Contains(holders, s) || len(holders) > 0 && m.counts[a] != owner.Name ||
-		slices.ContainsFunc(staying, func(x *modelService) bool { return x.successor[f] }) {
+		slices.ContainsFunc(staying, func(x *modelService) bool { return x.successor[a] }) {
 		return false
 	}
-	return m.makesRoom(s, f, owner) || owner.NamespaceQuota == 0 || m.used(owner.Name, s.req.Key.Namespace)+2 <= owner.NamespaceQuota
+	most := m.used(owner.Name, s.req.Key.Namespace) + max(2, len(m.lackingSlots(s)))
+	return m.makesRoom(s, at, owner) || owner.NamespaceQuota == 0 || most <= owner.NamespaceQuota
 }
 
 func (m *model) swapAddresses(all []*modelService) {
 	m.seen["Services swap addresses"] = m.seen["Services swap addresses"] || len(all) > 0
-	lacks := map[*modelService][]corev1.IPFamily{}
+	lacks := map[*modelService][]slot{}
 	for _, s := range all {
-		lacks[s] = m.lacking(s)
-	}
-	for _, s := range all {
-		for _, f := range lacks[s] {
-			m.startRelease(s, f)
+		lacks[s] = m.lackingSlots(s)
+		for _, a := range append(s.wanted(ipv4), s.wanted(ipv6)...) {
+			if !m.needs(s, a) {
+				m.startRelease(s, a)
+			}
 		}
 	}
 	for _, s := range all {
-		for _, f := range lacks[s] {
-			a := s.req.Address(f)
+		for _, at := range lacks[s] {
+			a := s.requested(at)
 			holders, _ := m.tenants(a)
 			owner, _ := m.owner(a)
-			m.enter(s, a, owner.Name)
-			s.successor[f] = len(holders) > 0
+			m.enter(s, at, a, owner.Name)
+			s.successor[a] = len(holders) > 0
 		}
 	}
 }
@@ -621,25 +760,23 @@ func (m *model) forget() {
 }
 
 func (m *model) freeAddress(key types.NamespacedName, a netip.Addr, withdrawn bool) bool {
-	s, f := m.services[key], service.FamilyOf(a)
+	s, f := m.services[key], familyOfAddr(a)
 	if s == nil {
 		return false
 	}
-	had, has := s.has[f]
-	if !has || had == a {
-		m.last[lastKey{key, familyOf(f)}] = lastAddress{addr: a, pool: m.counts[a], withdrawn: withdrawn}
+	at, has := s.slotOf(a)
+	if has || len(s.wanted(f)) == 0 {
+		m.last[lastKey{key, slot{f, at.part}}] = lastAddress{addr: a, pool: m.counts[a], withdrawn: withdrawn}
 	}
-	if had == a {
-		delete(s.has, f)
-		delete(s.mustMove, f)
-		delete(s.successor, f)
+	if has {
+		s.drop(a)
 	} else {
 		s.leaving = slices.DeleteFunc(s.leaving, func(x netip.Addr) bool { return x == a })
 	}
 	all, staying := m.tenants(a)
 	if len(all) == len(staying) {
 		for _, x := range staying {
-			delete(x.successor, f)
+			delete(x.successor, a)
 		}
 	}
 	if len(all) == 0 {
@@ -665,7 +802,7 @@ func (m *model) release(key types.NamespacedName) {
 	for _, a := range slices.Backward(slices.Clone(s.leaving)) {
 		m.freeAddress(key, a, false)
 	}
-	for _, a := range s.has {
+	for _, a := range slices.Backward(append(s.wanted(ipv4), s.wanted(ipv6)...)) {
 		m.freeAddress(key, a, false)
 	}
 	delete(m.services, key)
@@ -698,7 +835,7 @@ func (m *model) home(a netip.Addr, from, requested string) (string, bool) {
 // recount updates the pool that an address counts for, and reports whether there is one.
 func (m *model) recount(a netip.Addr) bool {
 	from, requested := m.counts[a], ""
-	if _, staying := m.tenants(a); slices.ContainsFunc(staying, func(s *modelService) bool { return s.req.Pool == from }) {
+	if _, staying := m.tenants(a); slices.ContainsFunc(staying, func(s *modelService) bool { return slices.Contains(s.req.Pools, from) }) {
 		requested = from
 	}
 	home, ok := m.home(a, from, requested)
@@ -732,7 +869,7 @@ func (m *model) setPools(pools []config.Pool) (gone []netip.Addr) {
 // seat lets a Service keep the addresses that it holds, and returns how many it cannot keep.
 func (m *model) seat(req service.Request) (refused int) {
 	for _, held := range req.Held {
-		f := service.FamilyOf(held.Addr)
+		f := familyOfAddr(held.Addr)
 		all, _ := m.tenants(held.Addr)
 		s := m.services[req.Key]
 		if s != nil && slices.Contains(all, s) {
@@ -740,7 +877,11 @@ func (m *model) seat(req service.Request) (refused int) {
 		}
 		home, ok := m.counts[held.Addr], true
 		if len(all) == 0 {
-			home, ok = m.home(held.Addr, held.Pool, req.Pool)
+			requested := ""
+			if slices.Contains(req.Pools, held.Pool) {
+				requested = held.Pool
+			}
+			home, ok = m.home(held.Addr, held.Pool, requested)
 		}
 		_, owned := m.owner(held.Addr)
 		if held.Given && m.mustYield(&modelService{req: req}, held.Addr) {
@@ -749,21 +890,11 @@ func (m *model) seat(req service.Request) (refused int) {
 		if !held.Given && (!owned && len(all) == 0 || m.taken(held.Addr, req.Key) || !share(all, nil, &req.Sharing)) {
 			ok = false
 		}
-		if ok && held.Given && s != nil && s.has[f].IsValid() {
-			before, was := m.counts[held.Addr]
-			if m.counts[held.Addr] = home; m.outdated(held.Addr) {
-				m.seen["a Service also keeps an address with an earlier prefix"] = true
-				now, must, successor := s.has[f], s.mustMove[f], s.successor[f]
-				m.enter(s, held.Addr, home)
-				m.startRelease(s, f)
-				s.has[f], s.mustMove[f], s.successor[f] = now, must, successor
-				continue
-			}
-			if m.counts[held.Addr] = before; !was {
-				delete(m.counts, held.Addr)
-			}
+		has := 0
+		if s != nil {
+			has = len(s.wanted(f))
 		}
-		if !ok || s != nil && s.has[f].IsValid() {
+		if !ok || !held.Given && has >= max(1, len(slotsOf(req.Parts(), f))) {
 			refused++
 			continue
 		}
@@ -771,8 +902,15 @@ func (m *model) seat(req service.Request) (refused int) {
 			s = m.service(&req)
 			s.req = req // the first information about this Service
 		}
-		m.enter(s, held.Addr, home)
-		if s.mustMove[f] = !m.keeps(s, held.Addr); s.mustMove[f] {
+		at := slot{family: f}
+		for s.has[at].IsValid() {
+			at.part++
+		}
+		m.enter(s, at, held.Addr, home)
+		if has > 0 && m.outdated(held.Addr) {
+			m.seen["a Service also keeps an address with an earlier prefix"] = true
+			m.startRelease(s, held.Addr)
+		} else if s.mustMove[held.Addr] = !m.keeps(s, held.Addr); s.mustMove[held.Addr] {
 			refused++
 		}
 	}

@@ -157,9 +157,9 @@ func (x *poolIndex) owner(addr netip.Addr, home *pool) *pool {
 
 // home returns the pool that an allocated address counts for, or nil: the pool that contains it, or its previous pool if that
 // is requested by name.
-func (x *poolIndex) home(addr netip.Addr, from, requested string) *pool {
+func (x *poolIndex) home(addr netip.Addr, from string, requested bool) *pool {
 	owner, old := x.of(addr), x.byName[from]
-	if owner == nil || old != nil && from == requested {
+	if owner == nil || old != nil && requested {
 		return old
 	}
 	return owner

@@ -78,6 +78,7 @@ func TestRandomHistoriesMatchTheModel(t *testing.T) {
 	for _, want := range []string{
 		"Services swap addresses", "a Service keeps an address that it may no longer share", "a Service gets a withdrawn address again",
 		"a host part is resolved", "a Service keeps its host part", "a Service also keeps an address with an earlier prefix",
+		"a second address is shared", "a second address is replaced", "a surplus stays until the request is met",
 		"a requested address is assigned last", "an address changes its pool", "an address of Services with other pods is shared only on request",
 	} {
 		if !seen[want] {
@@ -149,10 +150,51 @@ func (h *history) step() []types.NamespacedName {
 }
 
 func (h *history) allocate(req service.Request) {
+	before, used := h.leases()[req.Key], h.quotaCounts(req.Key.Namespace)
+	isNew := len(h.a.Held(req.Key)) == 0
 	r := h.a.Allocate(req)
 	met := h.m.allocate(req)
 	h.same(req.Key, r, met)
+	h.keepsWhatItNeeds(h.m.services[req.Key], before)
+	if isNew {
+		h.keepsQuotas(req.Key.Namespace, used)
+	}
 	h.m.forget()
+}
+
+// keepsWhatItNeeds checks that a Service still has each address that it requests, and that it has no fewer addresses of
+// a family than before until it has all requested ones. Only an older Service of another Herald can take one.
+func (h *history) keepsWhatItNeeds(s *modelService, before []Lease) {
+	for f := range families {
+		had := slices.DeleteFunc(addrs(before), func(a netip.Addr) bool { return familyOfAddr(a) != f || h.m.mustYield(s, a) })
+		for _, a := range had {
+			if _, has := s.slotOf(a); !has && slices.Contains(s.req.Addresses, a) {
+				h.Fatalf("%v has lost %v, which it requests", s.req.Key, a)
+			}
+		}
+		lacks := func(at slot) bool { return h.m.lacks(s, at) && !s.successor[s.has[at]] }
+		if now := s.wanted(f); len(now) < len(had) && slices.ContainsFunc(s.slots(f), lacks) {
+			h.Fatalf("%v had %v and has %v, although its request is not met", s.req.Key, had, now)
+		}
+	}
+}
+
+// quotaCounts returns how many addresses of each pool a namespace holds.
+func (h *history) quotaCounts(namespace string) map[string]int {
+	used := map[string]int{}
+	for _, p := range h.m.pools {
+		used[p.Name] = h.m.used(p.Name, namespace)
+	}
+	return used
+}
+
+// keepsQuotas checks that a Service without addresses gets none above a quota, however many it requests.
+func (h *history) keepsQuotas(namespace string, before map[string]int) {
+	for name, now := range h.quotaCounts(namespace) {
+		if p, _ := h.m.pool(name); p.NamespaceQuota > 0 && now > max(before[name], p.NamespaceQuota) {
+			h.Fatalf("namespace %s has %d addresses of pool %s, whose quota is %d", namespace, now, name, p.NamespaceQuota)
+		}
+	}
 }
 
 // same compares a result with the model's.
@@ -160,9 +202,7 @@ func (h *history) same(k types.NamespacedName, r Result, met bool) {
 	s := h.m.services[k]
 	var has, leaving []netip.Addr
 	for _, f := range s.req.Families {
-		if a, ok := s.has[f]; ok && !s.successor[f] {
-			has = append(has, a)
-		}
+		has = append(has, slices.DeleteFunc(s.wanted(familyOf(f)), func(a netip.Addr) bool { return s.successor[a] })...)
 	}
 	for _, l := range r.Unwanted {
 		leaving = append(leaving, l.Addr)
@@ -210,11 +250,15 @@ func (h *history) serve() {
 // those that could swap addresses, in any order.
 func (h *history) servable() (all, swappers []types.NamespacedName) {
 	for _, s := range h.m.waiting() {
-		lacks := h.m.lacking(s)
 		if s.req.Fault != nil {
 			continue
 		}
-		if n := len(h.m.best(s, lacks)); n == len(lacks) || n > 0 && !s.req.AllFamilies {
+		gains := len(h.m.lackingSlots(s)) == 0
+		for i, part := range s.req.Parts() {
+			n := len(h.m.best(s, i))
+			gains = gains || n > 0 && (n == len(h.m.lacking(s, i)) || !part.AllFamilies)
+		}
+		if gains {
 			all = append(all, s.req.Key)
 		} else if h.m.swap(s) != nil {
 			swappers = append(swappers, s.req.Key)
@@ -234,7 +278,9 @@ func (h *history) othersKeepAddresses(before map[types.NamespacedName][]Lease, o
 			if from, _ := h.m.pool(l.Pool); from.Renumber || from.IsOutdated(l.Addr) {
 				continue // it has another address
 			}
-			if s, f := h.m.services[k], service.FamilyOf(l.Addr); s != nil && (s.has[f].IsValid() && s.has[f] == s.req.Address(f) || h.m.mustYield(s, l.Addr)) {
+			s := h.m.services[k]
+			requested := func(a netip.Addr) bool { return slices.Contains(s.req.Addresses, a) }
+			if s != nil && (!requested(l.Addr) && slices.ContainsFunc(s.wanted(familyOfAddr(l.Addr)), requested) || h.m.mustYield(s, l.Addr)) {
 				continue // it has swapped addresses, or released one to an older Service of another Herald
 			}
 			_, owned := h.m.owner(l.Addr)
@@ -249,11 +295,7 @@ func (h *history) othersKeepAddresses(before map[types.NamespacedName][]Lease, o
 func (h *history) leases() map[types.NamespacedName][]Lease {
 	all := map[types.NamespacedName][]Lease{}
 	for k, x := range h.a.holders {
-		for _, t := range x.leases {
-			if t != nil {
-				all[k] = append(all[k], Lease{t.addr, t.pool.Name})
-			}
-		}
+		all[k] = leasesOf(x.wanted(ipv4, ipv6))
 	}
 	return all
 }
@@ -269,7 +311,7 @@ func (h *history) compare() {
 		if got := h.a.Holders(addr); !sameSet(got, want) {
 			h.Fatalf("%v is held by %v, want %v", addr, got, want)
 		}
-		staying = slices.DeleteFunc(staying, func(s *modelService) bool { return s.mustMove[service.FamilyOf(addr)] })
+		staying = slices.DeleteFunc(staying, func(s *modelService) bool { return s.mustMove[addr] })
 		for i, x := range staying {
 			if !share(staying[:i], nil, &x.req.Sharing) {
 				h.Fatalf("%v is shared by Services that may not: %v", addr, want)
@@ -295,12 +337,12 @@ func (h *history) compare() {
 
 // requestEachOther lets up to three Services request the address that the next one holds.
 func (h *history) requestEachOther() (own []types.NamespacedName) {
-	f := rapid.SampledFrom(fourFirst).Draw(h.T, "family")
+	f := slot{family: familyOf(rapid.SampledFrom(fourFirst).Draw(h.T, "family"))}
 	var all []service.Request
 	for _, k := range []types.NamespacedName{{Namespace: "a", Name: "s"}, {Namespace: "a", Name: "t"}, {Namespace: "b", Name: "s"}, {Namespace: "b", Name: "t"}} {
 		if s := h.m.services[k]; s != nil && s.has[f].IsValid() && len(all) < 3 {
 			req := s.req
-			req.Fault, req.Pool, req.Addresses = nil, "", nil
+			req.Fault, req.Pools, req.Addresses = nil, nil, nil
 			all = append(all, req)
 		}
 	}
@@ -356,7 +398,7 @@ func (h *history) request() service.Request {
 	traits := rapid.Uint16().Draw(h.T, "traits")
 	req.Sharing.Namespace = req.Key.Namespace
 	if traits&3 == 0 {
-		req.Pool = poolNames[int(traits>>2)%len(poolNames)]
+		req.Pools = []string{poolNames[int(traits>>2)%len(poolNames)]}
 	}
 	if traits>>4&3 == 0 {
 		of := universe
@@ -370,6 +412,9 @@ func (h *history) request() service.Request {
 			}
 		}
 	}
+	for range rapid.SampledFrom([]int{0, 0, 1, 2}).Draw(h.T, "further addresses") {
+		h.addAddress(&req)
+	}
 	if traits>>6&1 == 0 {
 		req.Sharing.Key = "k"
 		req.Sharing.Ports = []service.Port{{Protocol: "TCP", Number: int32(traits >> 7 & 3)}}
@@ -380,10 +425,23 @@ func (h *history) request() service.Request {
 	if traits>>13&1 == 0 {
 		req.Labels = labels.Set{"tier": "front"}
 	}
-	if traits>>14&3 == 0 && req.Pool == "" && req.Addresses == nil && traits&4 == 0 {
+	if traits>>14&3 == 0 && req.Pools == nil && req.Addresses == nil && traits&4 == 0 {
 		req.Fault = &service.Refusal{Reason: service.InvalidAddress}
 	}
 	return req
+}
+
+// addAddress lets a request with a specific address or a pool ask for one more.
+func (h *history) addAddress(req *service.Request) {
+	switch {
+	case len(req.Addresses) > 0:
+		addr := rapid.SampledFrom(universe).Draw(h.T, "further address")
+		if slices.Contains(req.Families, service.FamilyOf(addr)) && !slices.Contains(req.Addresses, addr) {
+			req.Addresses = append(req.Addresses, addr)
+		}
+	case len(req.Pools) > 0:
+		req.Pools = append(req.Pools, rapid.SampledFrom(poolNames).Draw(h.T, "further pool"))
+	}
 }
 
 // setPools sets up to three random pools.
@@ -560,7 +618,7 @@ func (h *history) state() string {
 		fmt.Fprintf(&b, " %s:%v auto=%v avoid=%v drain=%v quota=%d prio=%d", p.Name, p.Addresses.Ranges(), p.AutoAssign, p.AvoidBuggyIPs, p.Drain, p.NamespaceQuota, p.Priority)
 	}
 	for k, s := range h.m.services {
-		fmt.Fprintf(&b, "\n    %v fam=%v all=%v pool=%s addr=%v key=%q has=%v mustMove=%v successor=%v leaving=%v waits=%v", k, s.req.Families, s.req.AllFamilies, s.req.Pool, s.req.Addresses, s.req.Sharing.Key, s.has, s.mustMove, s.successor, s.leaving, s.waits)
+		fmt.Fprintf(&b, "\n    %v fam=%v all=%v pool=%s addr=%v key=%q has=%v mustMove=%v successor=%v leaving=%v waits=%v", k, s.req.Families, s.req.AllFamilies, s.req.Pools, s.req.Addresses, s.req.Sharing.Key, s.has, s.mustMove, s.successor, s.leaving, s.waits)
 	}
 	fmt.Fprintf(&b, "\n    freed=%v last=%v users=%v", h.m.freed, h.m.last, h.m.users)
 	return b.String()

@@ -53,7 +53,7 @@ const (
 const (
 	// PoolGone means that no pool contains the address, and its previous pool no longer exists.
 	PoolGone service.Reason = "PoolGone"
-	// ExtraAddress means that the Service already has an address of this family.
+	// ExtraAddress means that the Service already has as many addresses of this family as it can have.
 	ExtraAddress service.Reason = "ExtraAddress"
 )
 
@@ -66,19 +66,18 @@ func refuse(reason service.Reason, format string, args ...any) *service.Refusal 
 
 var noFamily = &service.Refusal{Reason: FamilyUnavailable, Message: "spec.ipFamilies of the Service is empty"}
 
-// join combines the refusals of both families, in the Service's order.
-func join(order []corev1.IPFamily, why [families]*service.Refusal) *service.Refusal {
-	var all *service.Refusal
-	for _, name := range order {
-		switch one := why[familyOf(name)]; {
-		case one == nil || one == all:
-		case all == nil:
-			all = one
-		case one.Message != all.Message:
-			return &service.Refusal{Reason: all.Reason, Message: all.Message + "; " + one.Message}
+// join combines refusals, which may be nil. The first one has the reason.
+func join(all ...*service.Refusal) (joined *service.Refusal) {
+	for _, one := range all {
+		switch {
+		case one == nil:
+		case joined == nil:
+			joined = one
+		case !strings.Contains(joined.Message, one.Message):
+			joined = &service.Refusal{Reason: joined.Reason, Message: joined.Message + "; " + one.Message}
 		}
 	}
-	return all
+	return joined
 }
 
 // whyClosed returns the reason why no pool can serve a request, or nil: the requested pool cannot, or the namespace's labels are
@@ -88,13 +87,13 @@ func (a *assignments) whyClosed(req *service.Request) *service.Refusal {
 	if a.pools.labelled && !namespace.known {
 		return refuse(NamespaceUnknown, "pools select Services by namespace labels, and those of namespace %s are not known yet: waiting for the API server", req.Key.Namespace)
 	}
-	if req.Pool == "" {
+	if req.Pool() == "" {
 		return nil
 	}
-	p := a.pools.byName[req.Pool]
+	p := a.pools.byName[req.Pool()]
 	switch {
 	case p == nil:
-		return refuse(PoolNotFound, "requested IPAddressPool %s not found: create it, or request another pool", service.Quote(req.Pool))
+		return refuse(PoolNotFound, "requested IPAddressPool %s not found: create it, or request another pool", service.Quote(req.Pool()))
 	case !p.inForce:
 		return refuse(PoolNotAccepted, "requested IPAddressPool %s is not accepted: see its condition Accepted", p.Name)
 	case !p.serves(req, namespace.labels):
@@ -114,8 +113,8 @@ func (a *assignments) whyForbidden(addr netip.Addr, owner *pool, req *service.Re
 			"addresses: add it to one, or remove the request and reserve the address in the DHCP server", addr)
 	case owner == nil:
 		return refuse(AddressOutsidePool, "requested address %v is not in any accepted IPAddressPool: request another address, or add it to a pool", addr)
-	case req.Pool != "" && req.Pool != owner.Name:
-		return refuse(AddressOutsidePool, "requested address %v is not in the requested pool %s but in pool %s: request only one of them", addr, req.Pool, owner.Name)
+	case req.Pool() != "" && req.Pool() != owner.Name:
+		return refuse(AddressOutsidePool, "requested address %v is not in the requested pool %s but in pool %s: request only one of them", addr, req.Pool(), owner.Name)
 	case !owner.serves(req, a.namespaces[req.Key.Namespace].labels):
 		return refuse(PoolNotAllowed, "requested address %v is in pool %s, whose serviceAllocation does not select this Service: request another address, or change serviceAllocation", addr, owner.Name)
 	case owner.Drain:
@@ -169,15 +168,12 @@ func (s *selection) whyUnavailable(addr netip.Addr) *service.Refusal {
 
 // addConflict adds to a refusal the reason why the Service should leave its current address.
 func (s *selection) addConflict(f family, why *service.Refusal) *service.Refusal {
-	if s.holder == nil || s.holder.leases[f] == nil {
-		return why
-	}
-	t := s.holder.leases[f]
-	if !s.holder.mustMove[f] {
+	t := s.current(f)
+	if t == nil || !s.holder.hasToMove(t) {
 		return why
 	}
 	for _, h := range t.holders {
-		if h == s.holder || h.leases[f] != t {
+		if h == s.holder || !h.wants(t) {
 			continue
 		}
 		if _, obstacle := s.obstacle(h); obstacle != "" {
@@ -378,9 +374,20 @@ func (a *Allocator) PassedOver(req service.Request, pool string, f corev1.IPFami
 
 // Consider returns what each pool could assign to a Service, in the order in which they are used. It assigns nothing.
 func (a *Allocator) Consider(req service.Request) (out []Considered) {
-	s := selection{assignments: &a.assignments, req: &req}
+	for _, part := range req.Parts() {
+		for _, c := range a.consider(part) {
+			if !slices.Contains(out, c) {
+				out = append(out, c)
+			}
+		}
+	}
+	return out
+}
+
+func (a *Allocator) consider(req *service.Request) (out []Considered) {
+	s := selection{assignments: &a.assignments, req: req}
 	if closed := s.findPools(); closed != nil {
-		return []Considered{{req.Pool, "", closed.Reason, closed.Message}}
+		return []Considered{{req.Pool(), "", closed.Reason, closed.Message}}
 	}
 	for _, p := range s.inOrder() {
 		for _, name := range req.Families {

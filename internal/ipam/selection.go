@@ -20,18 +20,32 @@ type pick struct {
 	joins types.NamespacedName
 }
 
-// selection selects the addresses for one Service. It assigns nothing.
+// selection selects the addresses for one part of a Service's request. It assigns nothing.
 type selection struct {
 	*assignments
-	req     *service.Request
-	holder  *holder        // nil if the Service holds no address
-	lacks   [families]bool // families without the requested address
-	outcome outcome        // of the order that it has placed
+	whole   *service.Request
+	req     *service.Request // the part
+	part    int              // its index
+	holder  *holder          // nil if the Service holds no address
+	lacks   [families]bool   // families without the requested address
+	outcome outcome          // of the order that it has placed
 
 	order  pick            // what it waits for a source to supply, or the zero value
 	choice *choice         // nil if no pool can serve the Service
 	credit [families]*pool // the pool whose quota count drops when the address of this family is replaced
 }
+
+// selectFor returns the selection for a part of a Service's request.
+func (a *assignments) selectFor(w *waiter, part int) selection {
+	s := selection{assignments: a, whole: w.request, req: w.parts[part], part: part, holder: a.holders[w.request.Key]}
+	for f := range families {
+		s.lacks[f] = s.holder.lacks(w.parts, slot{f, part})
+	}
+	return s
+}
+
+// current returns the address of a family that the Service has for this part, or nil.
+func (s *selection) current(f family) *allocation { return s.holder.at(slot{f, s.part}) }
 
 // choose returns the addresses that the Service lacks, or the reasons why there is none.
 func (s *selection) choose() (picks [families]pick, why [families]*service.Refusal) {
@@ -58,6 +72,10 @@ func (s *selection) findPools() *service.Refusal {
 	if closed := s.whyClosed(s.req); closed != nil {
 		return closed
 	}
+	if p := s.pools.byName[s.req.Pool()]; s.part > 0 && len(s.req.Addresses) == 0 && p.source != "" {
+		return refuse(PoolNotAllowed, "requested IPAddressPool %s gets its addresses from %s, and a Service can have "+
+			"only one such address: name this pool first, and once", p.Name, p.source)
+	}
 	s.choice = s.pools.choiceOf(s.req, s.namespaces[s.req.Key.Namespace].labels)
 	if s.outcome.failed {
 		s.choice = s.pools.withoutSources(s.choice)
@@ -68,10 +86,8 @@ func (s *selection) findPools() *service.Refusal {
 
 // findCredit determines the quotas that have room again when the Service leaves its addresses.
 func (s *selection) findCredit() {
-	if s.holder == nil {
-		return
-	}
-	for f, t := range s.holder.leases {
+	for f := range families {
+		t := s.current(f)
 		if t != nil && s.lacks[f] && t.pool.NamespaceQuota > 0 && !t.outdated() && !t.sharedIn(s.req.Key.Namespace, s.holder) {
 			s.credit[f] = t.pool
 		}
@@ -213,9 +229,9 @@ func (s *selection) pair(picks *[families][]pick) (pair [families]pick, ok bool)
 // previous selects the previous address of the Service, if it is available. If the prefix of its pool has changed, that is the address
 // with the same host part, by which routers and firewalls know the Service.
 func (s *selection) previous(f family, other pick) pick {
-	last := s.memory.previous(lastKey{s.req.Key, f})
-	if s.holder != nil && s.holder.leases[f] != nil && s.holder.leases[f].outdated() {
-		last = lastAddress{addr: s.holder.leases[f].addr, pool: s.holder.leases[f].pool.Name}
+	last := s.memory.previous(lastKey{s.req.Key, slot{f, s.part}})
+	if t := s.current(f); t != nil && t.outdated() {
+		last = lastAddress{addr: t.addr, pool: t.pool.Name}
 	}
 	addr := last.addr
 	if !addr.IsValid() {
@@ -279,8 +295,8 @@ func (s *selection) any(f family, beside *pool, other pick) pick {
 
 // beside returns the pool of the Service's address of another family, whether the Service keeps it or picked replaces it.
 func (s *selection) beside(f family, picked pick) *pool {
-	if s.holder != nil && s.holder.leases[f] != nil && !s.lacks[f] {
-		return s.holder.leases[f].pool
+	if t := s.current(f); t != nil && !s.lacks[f] {
+		return t.pool
 	}
 	return picked.pool
 }

@@ -101,12 +101,13 @@ func (a *Allocator) Supply(key types.NamespacedName, addr netip.Addr) (Result, b
 // Bypass replaces the order of a Service by the address that it would get if no pool had a source. It returns false,
 // and the order stays, if the Service would get none.
 func (a *Allocator) Bypass(key types.NamespacedName) (Result, bool) {
-	w, h := a.waiting.all[key], a.holders[key]
+	w := a.waiting.all[key]
 	if w == nil || w.ordered == nil {
 		return Result{}, false
 	}
 	failed := outcome{failed: true}
-	s := selection{assignments: &a.assignments, req: w.request, holder: h, lacks: h.lacks(w.request), outcome: failed}
+	s := a.selectFor(w, 0)
+	s.outcome = failed
 	if picks, _ := s.choose(); picks[ipv4].pool == nil || !s.gains(picks) {
 		return Result{}, false
 	}
@@ -123,8 +124,8 @@ func (a *Allocator) Replace(old, now netip.Addr) (moved []types.NamespacedName) 
 	t.revoked = true
 	next := a.newAllocation(now, t.pool)
 	for _, h := range t.keepers() {
-		a.startRelease(h, ipv4)
-		a.addHolder(next, h)
+		s, _ := h.slotOf(t)
+		a.addHolder(next, h, s.part)
 		moved = append(moved, h.key)
 	}
 	return moved
@@ -135,7 +136,7 @@ func (t *allocation) supplied() bool { return t.owner == t.pool && t.pool.source
 
 // keepers returns the holders that are not releasing the address.
 func (t *allocation) keepers() []*holder {
-	return slices.DeleteFunc(slices.Clone(t.holders), func(h *holder) bool { return h.leases[t.family()] != t })
+	return slices.DeleteFunc(slices.Clone(t.holders), func(h *holder) bool { return !h.wants(t) })
 }
 
 // ownerOf returns the pool that contains an address, or whose source has supplied it, or else nil.

@@ -183,7 +183,7 @@ func checkOrders(r *rapid.T, a *Allocator, limit, quota int) {
 		}
 	}
 	for k, w := range a.waiting.all {
-		if w.request.Pool != "spare" && !ordering[name(k)] && total < limit && used[k.Namespace] < quota {
+		if w.request.Pool() != "spare" && !ordering[name(k)] && total < limit && used[k.Namespace] < quota {
 			r.Fatalf("%v waits without an order", k)
 		}
 	}

@@ -359,7 +359,7 @@ var story = []struct {
 		{"x3 keeps an address that was removed from its pool", "seat x3 4 held=192.0.2.77@v4", ""},
 		{"x4 does not keep an address whose pool is gone", "seat x4 4 held=192.0.2.78@lan,192.0.2.79", "192.0.2.78 PoolGone; 192.0.2.79 PoolGone"},
 		{"x5 keeps an address without a pool annotation", "seat x5 4 held=203.0.113.6", ""},
-		{"x6 keeps only one address of a family", "seat x6 4 held=203.0.113.3,203.0.113.4", "203.0.113.4 ExtraAddress"},
+		{"x6 adopts only as many addresses as it requests", "seat x6 4 held=203.0.113.3 found=203.0.113.4", "203.0.113.4 ExtraAddress"},
 		{"quotas do not affect existing addresses", "seat x7 6 held=2001:db8:2::7@v6", ""},
 		{"but new ones", "allocate x8 6", "QuotaExceeded"},
 		{"y1 may keep sharing its address", "seat y1 4 key=k ports=80 held=203.0.113.7@v4", ""},

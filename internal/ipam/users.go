@@ -80,7 +80,7 @@ func (a *Allocator) Use(user User, addrs []netip.Addr) (again []types.Namespaced
 		a.use(user, addr)
 		if t := a.allocations[addr]; t != nil {
 			for _, h := range t.holders {
-				if h.leases[t.family()] == t && user.precedes(h.created, h.key) {
+				if h.wants(t) && user.precedes(h.created, h.key) && !slices.Contains(again, h.key) {
 					again = append(again, h.key)
 				}
 			}

@@ -26,14 +26,26 @@ type waiting struct {
 // waiter is a waiting Service.
 type waiter struct {
 	request *service.Request
+	parts   []*service.Request
 	asked   []netip.Addr // the requested addresses before resolve
-	choice  *choice      // nil if only a change of the configuration can help
+	choices []*choice    // by part; nil if only a change of the configuration can help
 	lost    bool         // it lost an address together with its pool
 	stale   bool         // the reason why it waits may have changed, so the next round retries it in any case
 	wanted  []netip.Addr // that it requests, or had before it was restored from a backup
 
 	ordered *pool                // whose source is to supply an address for it, or nil
 	joins   types.NamespacedName // the Service for whose order it waits, or the zero value
+}
+
+// setChoice sets the pools that may serve a part of the request. c may be nil.
+func (w *waiter) setChoice(part int, c *choice) {
+	if c == nil {
+		return
+	}
+	if w.choices == nil {
+		w.choices = make([]*choice, len(w.parts))
+	}
+	w.choices[part] = c
 }
 
 // again returns the request for another attempt.
@@ -142,22 +154,29 @@ func (a *Allocator) Serve() (types.NamespacedName, Result, bool) {
 
 // mayServe reports whether Allocate may have another result for a waiting Service than before.
 func (a *Allocator) mayServe(w *waiter) bool {
-	req, h := w.request, a.holders[w.request.Key]
-	switch {
-	case w.stale:
+	if w.stale {
 		return true
-	case w.choice == nil || w.ordered != nil || w.joins.Name != "":
-		return false
 	}
-	s := selection{assignments: &a.assignments, req: req, holder: h, lacks: h.lacks(req), choice: w.choice}
-	c := class{w.choice, req.Key.Namespace, s.lacks, req.AllFamilies}
-	isUsual := h == nil && len(req.Addresses) == 0 && req.Sharing.Key == ""
+	for i, c := range w.choices {
+		awaitsSource := i == 0 && (w.ordered != nil || w.joins.Name != "")
+		if c != nil && !awaitsSource && a.mayFill(w, i) {
+			return true
+		}
+	}
+	return w.choices != nil && len(a.swappers(a.holders[w.request.Key], w.parts)) > 0
+}
+
+// mayFill reports whether a waiting Service can get an address for a part of its request.
+func (a *Allocator) mayFill(w *waiter, part int) bool {
+	s := a.selectFor(w, part)
+	s.choice = w.choices[part]
+	c := class{s.choice, s.req.Key.Namespace, s.lacks, s.req.AllFamilies}
+	isUsual := s.holder == nil && len(s.req.Addresses) == 0 && s.req.Sharing.Key == ""
 	if isUsual && a.waiting.full[c] {
 		return false
 	}
 	s.findCredit()
-	picks := s.pick()
-	if s.gains(picks) || len(a.swappers(h, req)) > 0 {
+	if s.gains(s.pick()) {
 		return true
 	}
 	if isUsual {
@@ -166,27 +185,24 @@ func (a *Allocator) mayServe(w *waiter) bool {
 	return false
 }
 
-// lost reports whether the Service lacks an address that it lost together with its pool.
-func (s *selection) lost() bool {
-	for f, lacks := range s.lacks {
-		if lacks && s.memory.previous(lastKey{s.req.Key, family(f)}).withdrawn {
-			return true
-		}
-	}
-	return false
+// lost reports whether a Service has lost the address of one of these slots together with its pool.
+func (a *assignments) lost(key types.NamespacedName, lacking []slot) bool {
+	return slices.ContainsFunc(lacking, func(s slot) bool { return a.memory.previous(lastKey{key, s}).withdrawn })
 }
 
 // restore returns withdrawn addresses to waiting Services before others can get them. As with Seat, it does not matter whether
 // the pool serves new Services, or what the Service requests.
 func (a *Allocator) restore() {
 	a.waiting.byTurn.Ascend(func(w *waiter) bool {
+		if !w.lost {
+			return true
+		}
 		for _, name := range w.request.Families {
-			last := a.memory.previous(lastKey{w.request.Key, familyOf(name)})
-			if !w.lost || !last.withdrawn || len(a.users.of[last.addr]) > 0 {
-				continue
-			}
-			if t := a.allocations[last.addr]; t == nil || t.admits(&w.request.Sharing) {
-				a.seat(w.request, service.Held{Addr: last.addr, Pool: last.pool, Given: true})
+			for _, last := range a.memory.withdrawn(w.request.Key, familyOf(name)) {
+				t := a.allocations[last.addr]
+				if len(a.users.of[last.addr]) == 0 && (t == nil || t.admits(&w.request.Sharing)) {
+					a.seat(w.request, service.Held{Addr: last.addr, Pool: last.pool, Given: true})
+				}
 			}
 		}
 		return true

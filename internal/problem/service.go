@@ -59,7 +59,7 @@ var Unassigned = declareReasons(Problem{
 			`-p '{"status":{"loadBalancer":null}}'`},
 	{"NamespaceUnknown", "pools select namespaces by labels, and the controller has not read this namespace yet", ""},
 	{string(service.InvalidAddress), "a requested address is invalid", ""},
-	{string(service.TooManyAddresses), "the Service requests more than one address of an IP family", ""},
+	{string(service.TooManyAddresses), "the Service requests more than 16 addresses", ""},
 	{string(service.ConflictingAddresses), "two requests name different addresses", ""},
 	{string(service.FamilyMismatch), "a requested address is not of an IP family of the Service", ""},
 	{string(service.InvalidPool), "the name of the requested pool is invalid", ""},

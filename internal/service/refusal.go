@@ -9,9 +9,9 @@ type Reason string
 const (
 	// InvalidAddress means that a requested address is not an IP address.
 	InvalidAddress Reason = "InvalidAddress"
-	// TooManyAddresses means that more than one address per family is requested.
+	// TooManyAddresses means that more than MaxAddresses are requested.
 	TooManyAddresses Reason = "TooManyAddresses"
-	// ConflictingAddresses means that two different addresses of the same family are requested.
+	// ConflictingAddresses means that two fields of the Service request different addresses.
 	ConflictingAddresses Reason = "ConflictingAddresses"
 	// FamilyMismatch means that a requested address has a family that the Service does not have.
 	FamilyMismatch Reason = "FamilyMismatch"

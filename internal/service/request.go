@@ -16,9 +16,10 @@ import (
 
 // Annotations of Services that users write.
 const (
-	// AnnotationAddressPool contains the name of the requested pool.
+	// AnnotationAddressPool contains the name of the requested pool. Several names, separated by commas, request
+	// addresses from each of them.
 	AnnotationAddressPool = "heraldlb.io/address-pool"
-	// AnnotationAddresses contains the requested addresses, at most one per family, separated by commas.
+	// AnnotationAddresses contains the requested addresses, separated by commas.
 	AnnotationAddresses = "heraldlb.io/addresses"
 	// AnnotationAllowSharedIP contains a key chosen by the user. Services with the same key may share addresses.
 	AnnotationAllowSharedIP = "heraldlb.io/allow-shared-ip"
@@ -51,10 +52,11 @@ type Request struct {
 	// AllFamilies means that the Service needs an address of each family. Otherwise one of them is enough.
 	AllFamilies bool
 
-	// Pool is the name of the requested pool, or empty.
-	Pool string
+	// Pools are the names of the requested pools. A name can occur more than once. If there are several, Addresses is
+	// empty.
+	Pools []string
 
-	// Addresses are the requested addresses, at most one per family.
+	// Addresses are the requested addresses, each once.
 	Addresses []netip.Addr
 
 	// Sharing decides which Services may share the addresses.
@@ -67,7 +69,7 @@ type Request struct {
 	// backup, or from a user who has copied another Service.
 	Restored []Held
 
-	// Fault is the reason why the request is invalid, or nil. With a fault, Pool and Addresses are empty, so that a mistake in
+	// Fault is the reason why the request is invalid, or nil. With a fault, Pools and Addresses are empty, so that a mistake in
 	// an annotation does not release an address.
 	Fault *Refusal
 }
@@ -93,20 +95,68 @@ func Of(svc *corev1.Service, class string) (Request, bool) {
 	if len(req.Held) == 0 && Condition(svc) == nil {
 		req.Restored = inAnnotations(svc)
 	}
-	var faults [3]*Refusal
-	req.Pool, faults[0] = poolOf(svc)
+	var faults [4]*Refusal
+	req.Pools, faults[0] = poolsOf(svc)
 	req.Addresses, faults[1] = addressesOf(svc, families)
 	req.Sharing, faults[2] = sharingOf(svc)
+	if len(req.Pools) > 1 && len(req.Addresses) > 0 {
+		faults[3] = refuse(ConflictingAddresses, "the Service requests both several pools and specific addresses: "+
+			"request only the pools, or only the addresses")
+	}
 	for _, fault := range faults {
 		if fault != nil {
-			req.Fault, req.Pool, req.Addresses = fault, "", nil
+			req.Fault, req.Pools, req.Addresses = fault, nil, nil
 			break
 		}
 	}
 	return req, true
 }
 
-// Address returns the requested address of a family, or the zero Addr.
+// Parts divides a request into requests for at most one address of each family: one for each requested pool, or else
+// one for the first requested address of each family, one for the second, and so on. Most requests have one part.
+func (r *Request) Parts() []*Request {
+	if len(r.Pools) < 2 && len(r.Addresses) < 2 {
+		return []*Request{r}
+	}
+	var parts []*Request
+	if len(r.Pools) > 1 {
+		for i := range r.Pools {
+			part := *r
+			part.Pools = r.Pools[i : i+1]
+			parts = append(parts, &part)
+		}
+		return parts
+	}
+	seen := map[corev1.IPFamily]int{}
+	for _, addr := range r.Addresses {
+		family := FamilyOf(addr)
+		i := seen[family]
+		seen[family]++
+		if i == len(parts) {
+			part := *r
+			part.Addresses = nil
+			if i > 0 { // nothing ties these addresses to each other
+				part.Families, part.AllFamilies = nil, false
+			}
+			parts = append(parts, &part)
+		}
+		parts[i].Addresses = append(parts[i].Addresses, addr)
+		if i > 0 {
+			parts[i].Families = append(parts[i].Families, family)
+		}
+	}
+	return parts
+}
+
+// Pool returns the first requested pool, or an empty text.
+func (r *Request) Pool() string {
+	if len(r.Pools) == 0 {
+		return ""
+	}
+	return r.Pools[0]
+}
+
+// Address returns the first requested address of a family, or the zero Addr.
 func (r *Request) Address(family corev1.IPFamily) netip.Addr {
 	for _, a := range r.Addresses {
 		if FamilyOf(a) == family {
@@ -126,61 +176,79 @@ func annotation(svc *corev1.Service, ours string) (name, value string) {
 	return ours, ""
 }
 
-func poolOf(svc *corev1.Service) (string, *Refusal) {
-	name, value := annotation(svc, AnnotationAddressPool)
-	if value != "" && len(validation.IsDNS1123Subdomain(value)) > 0 {
-		return "", refuse(InvalidPool, "%s is %s, which is not a valid name of an IPAddressPool: name one pool", name, Quote(value))
+// MaxAddresses is how many addresses or pools a Service can request. Without a limit, one annotation could empty a
+// pool.
+const MaxAddresses = 16
+
+// entriesOf returns the name of an annotation, and the entries of the list in its value.
+func entriesOf(svc *corev1.Service, ours string) (name string, entries []string, fault *Refusal) {
+	name, value := annotation(svc, ours)
+	if n := strings.Count(value, ",") + 1; n > MaxAddresses {
+		const format = "%s requests %d addresses, but a Service can request at most %d: remove some"
+		return name, nil, refuse(TooManyAddresses, format, name, n, MaxAddresses)
 	}
-	return value, nil
+	if value == "" {
+		return name, nil, nil
+	}
+	for entry := range strings.SplitSeq(value, ",") {
+		entries = append(entries, strings.TrimSpace(entry))
+	}
+	return name, entries, nil
 }
 
-// requested is a requested address, and the field that requests it.
-type requested struct {
-	addr  netip.Addr
-	where string
+func poolsOf(svc *corev1.Service) ([]string, *Refusal) {
+	name, pools, fault := entriesOf(svc, AnnotationAddressPool)
+	for _, pool := range pools {
+		if len(validation.IsDNS1123Subdomain(pool)) > 0 {
+			return nil, refuse(InvalidPool, "%s names %s, which is not a valid name of an IPAddressPool: "+
+				"name one pool, or several separated by commas", name, Quote(pool))
+		}
+	}
+	return pools, fault
 }
-
-// maxAddresses is one per family.
-const maxAddresses = 2
 
 // addressesOf returns the addresses that the annotation and spec.loadBalancerIP request.
 func addressesOf(svc *corev1.Service, families []corev1.IPFamily) ([]netip.Addr, *Refusal) {
-	var all []requested
-	name, value := annotation(svc, AnnotationAddresses)
-	if n := strings.Count(value, ",") + 1; n > maxAddresses {
-		return nil, refuse(TooManyAddresses, "%s requests %d addresses, but a Service has at most one per IP family: name one IPv4 and one IPv6 address", name, n)
+	name, entries, fault := entriesOf(svc, AnnotationAddresses)
+	if fault != nil {
+		return nil, fault
 	}
-	if value != "" {
-		for entry := range strings.SplitSeq(value, ",") {
-			addr, fault := parse(entry, name)
-			if fault != nil {
-				return nil, fault
-			}
-			all = append(all, requested{addr, name})
-		}
-	}
-	if ip := svc.Spec.LoadBalancerIP; ip != "" {
-		addr, fault := parse(ip, "spec.loadBalancerIP")
+	var addrs []netip.Addr
+	for _, entry := range entries {
+		addr, fault := parseFor(families, entry, name)
 		if fault != nil {
 			return nil, fault
 		}
-		all = append(all, requested{addr, "spec.loadBalancerIP"})
-	}
-	var addrs []netip.Addr
-	for i, x := range all {
-		for _, y := range all[:i] {
-			if FamilyOf(x.addr) == FamilyOf(y.addr) && x.addr != y.addr {
-				return nil, refuse(ConflictingAddresses, "%s requests %v and %s requests %v, but a Service has only one %s address: request one of them", y.where, y.addr, x.where, x.addr, FamilyOf(x.addr))
-			}
-		}
-		if !slices.Contains(families, FamilyOf(x.addr)) {
-			return nil, refuse(FamilyMismatch, "%s requests %v, but the Service's IP family is %s: request an address of this family, or change spec.ipFamilies and spec.ipFamilyPolicy", x.where, x.addr, spell(families))
-		}
-		if !slices.Contains(addrs, x.addr) {
-			addrs = append(addrs, x.addr)
+		if !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
 		}
 	}
-	return addrs, nil
+	if svc.Spec.LoadBalancerIP == "" {
+		return addrs, nil
+	}
+	addr, fault := parseFor(families, svc.Spec.LoadBalancerIP, "spec.loadBalancerIP")
+	if fault != nil {
+		return nil, fault
+	}
+	if slices.Contains(addrs, addr) {
+		return addrs, nil
+	}
+	if i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return FamilyOf(a) == FamilyOf(addr) }); i >= 0 {
+		return nil, refuse(ConflictingAddresses, "%s requests %v and spec.loadBalancerIP requests %v: "+
+			"remove spec.loadBalancerIP, and list all addresses in the annotation", name, addrs[i], addr)
+	}
+	return append(addrs, addr), nil
+}
+
+// parseFor returns a requested address of a Service with these families. where is the field that requests it.
+func parseFor(families []corev1.IPFamily, entry, where string) (netip.Addr, *Refusal) {
+	addr, fault := parse(entry, where)
+	if fault == nil && !slices.Contains(families, FamilyOf(addr)) {
+		const format = "%s requests %v, but the Service's IP family is %s: request an address of this family, " +
+			"or change spec.ipFamilies and spec.ipFamilyPolicy"
+		fault = refuse(FamilyMismatch, format, where, addr, spell(families))
+	}
+	return addr, fault
 }
 
 func parse(entry, where string) (netip.Addr, *Refusal) {

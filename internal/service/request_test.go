@@ -40,6 +40,11 @@ func TestRequestedPoolAndAddresses(t *testing.T) {
 		{"MetalLB's newer annotation wins over its older one", balanced(annotated("metallb.universe.tf/address-pool", "older", "metallb.io/address-pool", "newer")), "newer", ""},
 		{"an address", balanced(annotated("heraldlb.io/addresses", "192.0.2.1")), "", "192.0.2.1"},
 		{"one of each family", balanced(dual, annotated("heraldlb.io/addresses", " 2001:db8::1 , 192.0.2.1 ")), "", "2001:db8::1 192.0.2.1"},
+		{"several pools", balanced(annotated("heraldlb.io/address-pool", "lan, dmz,lan")), "lan dmz lan", ""},
+		{"two addresses of one family", balanced(annotated("heraldlb.io/addresses", "192.0.2.2,192.0.2.1")),
+			"", "192.0.2.2 192.0.2.1"},
+		{"one of two in spec.loadBalancerIP", balanced(loadBalancerIP("192.0.2.1"),
+			annotated("heraldlb.io/addresses", "192.0.2.2,192.0.2.1")), "", "192.0.2.2 192.0.2.1"},
 		{"an address with MetalLB's annotation", balanced(annotated("metallb.io/loadBalancerIPs", "192.0.2.1")), "", "192.0.2.1"},
 		{"an address with MetalLB's older annotation", balanced(annotated("metallb.universe.tf/loadBalancerIPs", "192.0.2.1")), "", "192.0.2.1"},
 		{"spec.loadBalancerIP", balanced(loadBalancerIP("192.0.2.1")), "", "192.0.2.1"},
@@ -53,8 +58,8 @@ func TestRequestedPoolAndAddresses(t *testing.T) {
 			for _, a := range req.Addresses {
 				got = append(got, a.String())
 			}
-			if req.Fault != nil || req.Pool != c.pool || strings.Join(got, " ") != c.addresses {
-				t.Errorf("pool %q, addresses %q, fault %v; want %q, %q", req.Pool, got, req.Fault, c.pool, c.addresses)
+			if req.Fault != nil || strings.Join(req.Pools, " ") != c.pool || strings.Join(got, " ") != c.addresses {
+				t.Errorf("pool %q, addresses %q, fault %v; want %q, %q", req.Pools, got, req.Fault, c.pool, c.addresses)
 			}
 		})
 	}
@@ -67,7 +72,8 @@ func TestInvalidRequestsAreRefusedWithReason(t *testing.T) {
 		reason Reason
 		parts  []string // of the message
 	}{
-		{"two addresses of one family", balanced(annotated("heraldlb.io/addresses", "192.0.2.1,192.0.2.2")), ConflictingAddresses, []string{"192.0.2.1", "192.0.2.2", "heraldlb.io/addresses"}},
+		{"several pools and an address", balanced(loadBalancerIP("192.0.2.1"), annotated("heraldlb.io/address-pool", "a,b")),
+			ConflictingAddresses, []string{"several pools"}},
 		{"the annotation against spec.loadBalancerIP", balanced(loadBalancerIP("192.0.2.2"), annotated("metallb.io/loadBalancerIPs", "192.0.2.1")), ConflictingAddresses,
 			[]string{"metallb.io/loadBalancerIPs requests 192.0.2.1", "spec.loadBalancerIP requests 192.0.2.2"}},
 		{"a family that the Service does not have", balanced(annotated("heraldlb.io/addresses", "2001:db8::1")), FamilyMismatch, []string{"2001:db8::1", "IPv4"}},
@@ -79,7 +85,10 @@ func TestInvalidRequestsAreRefusedWithReason(t *testing.T) {
 		{"a zone", balanced(dual, annotated("heraldlb.io/addresses", "fe80::1%eth0")), InvalidAddress, []string{"zone"}},
 		{"an IPv4-mapped address", balanced(dual, annotated("heraldlb.io/addresses", "::ffff:192.0.2.1")), InvalidAddress, []string{"use 192.0.2.1"}},
 		{"a thousand addresses", balanced(annotated("heraldlb.io/addresses", strings.Repeat("192.0.2.1,", 999)+"192.0.2.1")), TooManyAddresses, []string{"1000 addresses"}},
-		{"several pools", balanced(annotated("heraldlb.io/address-pool", "lan,dmz")), InvalidPool, []string{`"lan,dmz"`, "heraldlb.io/address-pool"}},
+		{"pools without a comma", balanced(annotated("heraldlb.io/address-pool", "lan dmz")), InvalidPool,
+			[]string{`"lan dmz"`, "heraldlb.io/address-pool"}},
+		{"17 pools", balanced(annotated("heraldlb.io/address-pool", strings.Repeat("lan,", 16)+"lan")), TooManyAddresses,
+			[]string{"17 addresses", "at most 16"}},
 		{"garbage for a pool", balanced(annotated("metallb.io/address-pool", "\x00\x01")), InvalidPool, []string{`"\x00\x01"`, "metallb.io/address-pool"}},
 		{"garbage for a namespace", balanced(annotated("heraldlb.io/allow-shared-ip", "k", "heraldlb.io/allow-shared-namespaces", "web,No Name,x x")), InvalidNamespace, []string{`"No Name"`}},
 	} {
@@ -93,8 +102,8 @@ func TestInvalidRequestsAreRefusedWithReason(t *testing.T) {
 					t.Errorf("the message lacks %q: %s", part, req.Fault.Message)
 				}
 			}
-			if req.Pool != "" || req.Addresses != nil {
-				t.Errorf("it still requests pool %q and addresses %v", req.Pool, req.Addresses)
+			if req.Pools != nil || req.Addresses != nil {
+				t.Errorf("it still requests pool %q and addresses %v", req.Pools, req.Addresses)
 			}
 		})
 	}
@@ -115,13 +124,24 @@ func TestMessagesQuoteLittleOfInvalidValues(t *testing.T) {
 
 func FuzzOf(f *testing.F) {
 	f.Add("192.0.2.1,2001:db8::1", "lan", "k", "web,*", "192.0.2.1")
+	f.Add("192.0.2.1,2001:db8::1,192.0.2.2,192.0.2.3,2001:db8::2", "", "", "", "")
+	f.Add("", "lan,dmz", "", "", "")
 	f.Add("::ffff:1.2.3.4", ".", "", ",", "fe80::1%a")
 	f.Fuzz(func(t *testing.T, addresses, pool, key, namespaces, ip string) {
 		svc := balanced(dual, loadBalancerIP(ip), annotated("heraldlb.io/addresses", addresses, "heraldlb.io/address-pool", pool,
 			"heraldlb.io/allow-shared-ip", key, "heraldlb.io/allow-shared-namespaces", namespaces))
 		req, _ := Of(svc, "")
-		if len(req.Addresses) > 2 || len(req.Addresses) == 2 && FamilyOf(req.Addresses[0]) == FamilyOf(req.Addresses[1]) {
-			t.Errorf("requests %v", req.Addresses)
+		var inParts []netip.Addr
+		for _, part := range req.Parts() {
+			all := part.Addresses
+			if len(part.Pools) > 1 || len(all) > 2 || len(all) == 2 && FamilyOf(all[0]) == FamilyOf(all[1]) {
+				t.Errorf("a part requests %v from %v", all, part.Pools)
+			}
+			inParts = append(inParts, all...)
+		}
+		slices.SortFunc(inParts, netip.Addr.Compare)
+		if !slices.Equal(inParts, slices.SortedFunc(slices.Values(req.Addresses), netip.Addr.Compare)) {
+			t.Errorf("requests %v, and its parts %v", req.Addresses, inParts)
 		}
 		if slices.ContainsFunc(req.Addresses, func(a netip.Addr) bool { return !a.IsValid() || a.Is4In6() || a.Zone() != "" }) {
 			t.Errorf("requests %v", req.Addresses)

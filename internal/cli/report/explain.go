@@ -164,11 +164,17 @@ func (e *explainer) request() bool {
 	if len(req.Families) > 0 {
 		text = "an address for " + list(req.Families)
 	}
-	if len(req.Addresses) > 0 {
+	switch {
+	case len(req.Addresses) == 1:
 		text = "the address " + list(req.Addresses)
+	case len(req.Addresses) > 1:
+		text = "the addresses " + list(req.Addresses)
 	}
-	if req.Pool != "" {
-		text += " from pool " + req.Pool
+	switch {
+	case len(req.Pools) == 1:
+		text += " from pool " + req.Pool()
+	case len(req.Pools) > 1:
+		text += " from each of the pools " + list(req.Pools)
 	}
 	if req.Sharing.Key != "" {
 		text += ", shared under the key " + service.Quote(req.Sharing.Key)

@@ -108,7 +108,7 @@ func (p *Planner) judge(a *address, now time.Time) (changed bool) {
 			d.until = now
 		}
 	}
-	p.spread.Set(a.addr, a.result)
+	p.spread.Set(a.addr, a.result, p.cluster.Siblings(a.addr))
 	return a.result.Owner != before.Owner || a.result.Why != before.Why
 }
 

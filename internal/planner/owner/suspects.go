@@ -131,7 +131,7 @@ func (p *Planner) spreadWithout(nodes []string) *election.Spread {
 		if left[f] == nil {
 			left[f] = f.Without(nodes)
 		}
-		spread.Set(addr, left[f].Judge(a.claim.Node, a.electorate.Rebalance))
+		spread.Set(addr, left[f].Judge(a.claim.Node, a.electorate.Rebalance), p.cluster.Siblings(addr))
 	}
 	spread.Share()
 	return spread
