@@ -34,6 +34,24 @@ func TestAddressesOfDeadNodeMoveOnce(t *testing.T) {
 	})
 }
 
+// The addresses of one Service have different owners, so a dead node takes only one of them with it.
+func TestDeadNodeHasOneOfThreeAddresses(t *testing.T) {
+	_, all := serviceWithThreeAddresses(t, "siblings", 86)
+	var nodes []string
+	within(t, 30*time.Second, func(context.Context) error { // a node that has just returned gets its address later
+		if nodes = owners(t, all); len(slices.Compact(slices.Sorted(slices.Values(nodes)))) < len(all) {
+			return fmt.Errorf("%v have the owners %v, want different ones", all, nodes)
+		}
+		return nil
+	})
+	t.Logf("%v have the owners %v", all, nodes)
+	i := slices.Index(nodes, "n1")
+	checkTakeover(t, all[i:i+1], slices.Concat(all[:i], all[i+1:]), "n1", cluster.Kill)
+	restore(t, cluster.Start, "n1")
+	waitForNode(t, "n1")
+	waitForGossip(t)
+}
+
 // The loss of the API server changes no announcement, and nodes still take over the addresses of a dead node.
 func TestTakeoverWithoutAPIServer(t *testing.T) {
 	addrs, others := serviceOn(t, "no-api", 70, "n2"), unpinnedServices(t, "apart", 3)
