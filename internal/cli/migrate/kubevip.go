@@ -23,7 +23,7 @@ var kubeVIP = Product{
 		object("v1", "configmaps", "kube-system", "kubevip"), object("apps/v1", "daemonsets", "kube-system", "kube-vip-ds")),
 	tables: []table{
 		{"The ConfigMap", "IPAddressPool and L2Advertisement", kubeVIPMap},
-		{"The environment of kube-vip's pods, where `svc_enable` is true (the rest is about the API server's address or kube-vip's own work)", "", kubeVIPEnv},
+		{"The environment of kube-vip's pods, where `svc_enable` is true (the rest is about kube-vip's own work)", "", kubeVIPEnv},
 	},
 	other: (*conversion).kubeVIP,
 	share: []func([]loadBalancer){shareByAddress, shareAcrossNamespaces},
@@ -65,7 +65,11 @@ var kubeVIPMap = []rule{
 // the API server's address, with the same sessions and interfaces.
 var kubeVIPEnv = []rule{
 	{from: "bgp_enable", level: Refused, note: "write a BGPPeer for each router, and BGPAdvertisements in place of the L2Advertisements. bgp_as is myASN, an entry of bgp_peers is peerAddress:peerASN:password:ebgpMultiHop. A router takes one session from a node, so kube-vip's has to end first"},
-	{from: "vip_routingtable", level: Refused, note: "Herald does not change the nodes' routing tables: write a BGPPeer for each router, and BGPAdvertisements"},
+	{from: "vip_routingtable", level: Refused, note: "Herald does not change the nodes' routing tables. It sends " +
+		"its routes by BGP to the routing daemon on the node, such as BIRD or FRR, which passes them on: write a " +
+		"BGPPeer for that daemon, and BGPAdvertisements in place of the L2Advertisements"},
+	{from: "cp_enable", level: Check, note: "these pods also hold the API server's address, so do not remove them: " +
+		"set svc_enable to false. Herald can take over that address later, with heraldctl control-plane manifest"},
 	{from: "vip_wireguard", level: Refused, note: "Herald announces nothing through WireGuard"},
 	{from: "vip_servicesinterface", level: Check, note: interfaceNote},
 	{from: "vip_interface", level: Check, note: interfaceNote},
