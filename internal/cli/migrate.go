@@ -17,10 +17,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 
 	"heraldlb.io/herald/internal/cli/migrate"
 	"heraldlb.io/herald/internal/cli/report"
+	"heraldlb.io/herald/internal/controller"
 )
 
 func (a *app) migrate() *cobra.Command {
@@ -55,7 +57,7 @@ standard error.`,
 			if err != nil {
 				return err
 			}
-			r := p.Convert(inputs)
+			r := p.Convert(inputs, predictAssignments)
 			if err := cmp.Or(a.writeMigration(r, dir), a.reportMigration(r)); err != nil {
 				return err
 			}
@@ -65,6 +67,23 @@ standard error.`,
 	cmd.Flags().StringSliceVarP(&files, "filename", "f", nil, "`file`, or directory with its subdirectories, to read instead of the cluster; can be repeated; - is standard input")
 	cmd.Flags().StringVar(&dir, "dir", "", "`directory` in which to write pools.yaml, layer2.yaml, bgp.yaml and annotate.sh")
 	return cmd
+}
+
+// predictAssignments runs the controller's code on the result of a migration.
+func predictAssignments(c migrate.Cluster) map[types.NamespacedName]migrate.Assignment {
+	objects := controller.Cluster{Namespaces: c.Namespaces, Services: c.Services}
+	survey := controller.NewSurvey("", c.Config, c.Resources, objects)
+	all := map[types.NamespacedName]migrate.Assignment{}
+	for _, svc := range c.Services {
+		key := types.NamespacedName{Namespace: svc.Namespace, Name: svc.Name}
+		leases, refusal := survey.Holding(key)
+		assignment := migrate.Assignment{Refusal: refusal}
+		for _, lease := range leases {
+			assignment.Addresses = append(assignment.Addresses, lease.Addr)
+		}
+		all[key] = assignment
+	}
+	return all
 }
 
 // migrationInputs reads files, or the cluster if there are none.

@@ -3,8 +3,10 @@ package cli
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -96,6 +98,75 @@ func TestMigrateExitCodeForRejectedObjects(t *testing.T) {
 	}
 	if !strings.Contains(out, "name: lan") || strings.Contains(out, "none") {
 		t.Errorf("output\n%s", out)
+	}
+}
+
+// exposed returns a Service in the namespace shop, with more fields of its spec and the addresses that it holds.
+func exposed(name, annotations, spec string, held ...string) string {
+	var ingress []string
+	for _, addr := range held {
+		ingress = append(ingress, "{ip: "+addr+"}")
+	}
+	return fmt.Sprintf(`---
+apiVersion: v1
+kind: Service
+metadata: {name: %s, namespace: shop, annotations: {%s}}
+spec: {type: LoadBalancer, ports: [{port: 80}], %s}
+status: {loadBalancer: {ingress: [%s]}}
+`, name, annotations, spec, strings.Join(ingress, ", "))
+}
+
+func TestMigrateExitsWith3IfAnAddressWouldBeLost(t *testing.T) {
+	const (
+		pool  = "---\n{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: %s}, spec: {%s}}\n"
+		shop  = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: shop, labels: {tier: %s}}}\n"
+		ips   = "metallb.io/loadBalancerIPs: "
+		from  = "metallb.io/address-pool: "
+		share = "metallb.io/allow-shared-ip: key"
+	)
+	pools := fmt.Sprintf(pool, "lan", "addresses: [192.0.2.1-192.0.2.2]") +
+		fmt.Sprintf(pool, "team", "addresses: [192.0.2.10/32], serviceAllocation: {namespaces: [team]}") +
+		fmt.Sprintf(pool, "gold", "addresses: [192.0.2.20/32], autoAssign: false, "+
+			"serviceAllocation: {namespaceSelectors: [{matchLabels: {tier: gold}}]}")
+	for _, c := range []struct {
+		name, input string
+		refused     string // part of the line; empty if no address is lost
+	}{
+		{"it keeps its address", exposed("web", ips+"192.0.2.1", "", "192.0.2.1"), ""},
+		{"it gets an address", exposed("web", "", ""), ""},
+		{"a later one requests the lowest address", exposed("web", "", "") + exposed("www", ips+"192.0.2.1", ""), ""},
+		{"it is in the input twice", strings.Repeat(exposed("web", ips+"192.0.2.1", ""), 2), ""},
+		{"a third controller serves it", exposed("web", "", "loadBalancerClass: vpn", "198.51.100.1"), ""},
+		{"the pool selects its namespace", fmt.Sprintf(shop, "gold") + exposed("web", from+"gold", ""), ""},
+		{"the labels of its namespace are unknown", exposed("web", from+"gold", ""), ""},
+
+		{"its request is invalid", exposed("web", ips+"nonsense", ""), "not an IP address"},
+		{"it requests another family", exposed("web", ips+"192.0.2.1", "ipFamilies: [IPv6]"), "IP family"},
+		{"it requests a lease", exposed("web", "", "loadBalancerIP: 0.0.0.0"), "spec.dhcp"},
+		{"no pool has the address that it holds", exposed("web", "", "", "198.51.100.1"), "no pool here"},
+		{"no pool has the address that it requests", exposed("web", ips+"198.51.100.1", ""), "no pool here"},
+		{"its pool does not exist", exposed("web", from+"gone", ""), "not found"},
+		{"it holds an address, and its pool does not exist", exposed("web", from+"gone", "", "192.0.2.1"), "gone"},
+		{"its pool is refused", fmt.Sprintf(pool, "bad", "") + exposed("web", from+"bad", ""), "not found"},
+		{"its pool is for another namespace", exposed("web", from+"team", ""), "does not select"},
+		{"it holds an address of such a pool", exposed("web", "", "", "192.0.2.10"), "does not select"},
+		{"its namespace has other labels", fmt.Sprintf(shop, "tin") + exposed("web", from+"gold", ""), "does not select"},
+		{"it holds one address and requests another", exposed("web", ips+"192.0.2.2", "", "192.0.2.1"), "keep 192.0.2.1"},
+		{"it has another class", exposed("web", "", "loadBalancerClass: old", "192.0.2.1"), "--lb-class=old"},
+		{"two request one address", exposed("a", ips+"192.0.2.1", "") + exposed("web", ips+"192.0.2.1", ""), "held by"},
+		{"two share a port", exposed("a", share, "", "192.0.2.1") + exposed("web", share, "", "192.0.2.1"), "port 80"},
+		{"the pool is too small", exposed("a", "", "") + exposed("b", "", "") + exposed("web", "", ""), "in use"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			code, _, errOut := migrated(pools+c.input, "metallb", "-f", "-")
+			line := regexp.MustCompile(`(?m)^refused: .*Service shop/web.*` + regexp.QuoteMeta(c.refused))
+			if c.refused == "" && code != ExitOK {
+				t.Errorf("code %d, want 0:\n%s", code, errOut)
+			}
+			if c.refused != "" && (code != ExitAttention || !line.MatchString(errOut)) {
+				t.Errorf("code %d, want 3 and %q:\n%s", code, c.refused, errOut)
+			}
+		})
 	}
 }
 

@@ -22,8 +22,8 @@ func FuzzConvert(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, p := range Products() {
-			r := p.Convert([]Input{{Name: "fuzz", Text: text}})
-			again := p.Convert([]Input{{Name: "fuzz", Text: text}})
+			r := p.convert([]Input{{Name: "fuzz", Text: text}})
+			again := p.convert([]Input{{Name: "fuzz", Text: text}})
 			if Documents(r.Objects) != Documents(again.Objects) || remarks(r) != remarks(again) {
 				t.Errorf("%s: different results for the same input", p.Name)
 			}

@@ -3,7 +3,6 @@ package migrate
 import (
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
@@ -91,7 +91,7 @@ func TestServicesOfMetalLBKeepTheirAddresses(t *testing.T) {
 		}
 		inputs = append(inputs, Input{Name: "cluster", Object: object})
 	}
-	r := metalLB.Convert(inputs)
+	r := metalLB.convert(inputs)
 	if !r.Complete() {
 		t.Fatalf("findings:\n%s", remarks(r))
 	}
@@ -108,9 +108,7 @@ func lostAddresses(t *testing.T, r Result, cluster []*corev1.Service, annotation
 	t.Helper()
 	resources, _ := config.Parse("out", map[string]string{"out": Documents(r.Objects)})
 	inForce, _ := config.New(resources)
-	allocator := ipam.New()
-	allocator.SetPools(inForce.Pools)
-	var requests []service.Request
+	after := Cluster{Config: inForce}
 	for _, svc := range cluster {
 		svc = svc.DeepCopy()
 		for _, a := range annotations {
@@ -118,27 +116,45 @@ func lostAddresses(t *testing.T, r Result, cluster []*corev1.Service, annotation
 				maps.Copy(svc.Annotations, a.Set)
 			}
 		}
-		req, ours := service.Of(svc, "")
-		if !ours {
-			t.Fatalf("Herald does not serve %v", req.Key)
-		}
-		for _, lost := range allocator.Seat(req) {
-			problems = append(problems, fmt.Sprintf("%v lost %v: %s", req.Key, lost.Held.Addr, lost.Reason))
-		}
-		requests = append(requests, req)
+		after.Services = append(after.Services, *svc)
 	}
-	for _, req := range requests {
-		result := allocator.Allocate(req)
-		var want, got []netip.Addr
-		for _, held := range req.Held {
-			want = append(want, held.Addr)
-		}
-		for _, lease := range result.Leases {
-			got = append(got, lease.Addr)
-		}
-		if result.Refusal != nil || len(result.Unwanted) > 0 || !slices.Equal(got, want) {
-			problems = append(problems, fmt.Sprintf("%v had %v and gets %v: %v", req.Key, want, got, result.Refusal))
+	assignments := allocate(after)
+	for _, svc := range cluster {
+		b := loadBalancer{Service: svc}
+		if got := assignments[b.key()]; got.Refusal != nil || !slices.Equal(got.Addresses, b.held()) {
+			problems = append(problems, fmt.Sprintf("%v had %v and gets %v", b.key(), b.held(), got))
 		}
 	}
 	return problems
+}
+
+// convert is Convert with allocate.
+func (p Product) convert(inputs []Input) Result { return p.Convert(inputs, allocate) }
+
+// allocate is a Predictor with only the allocator, because this package is below the controller. The tests of the
+// command use the controller.
+func allocate(c Cluster) map[types.NamespacedName]Assignment {
+	allocator := ipam.New()
+	allocator.SetPools(c.Config.Pools)
+	for _, namespace := range c.Namespaces {
+		allocator.SetNamespace(namespace.Name, namespace.Labels)
+	}
+	var requests []service.Request
+	for i := range c.Services {
+		req, _ := service.Of(&c.Services[i], "")
+		allocator.Seat(req)
+		requests = append(requests, req)
+	}
+	// Requested addresses go first.
+	slices.SortStableFunc(requests, func(x, y service.Request) int { return len(y.Addresses) - len(x.Addresses) })
+	all := map[types.NamespacedName]Assignment{}
+	for _, req := range requests {
+		result := allocator.Allocate(req)
+		one := Assignment{Refusal: result.Refusal}
+		for _, lease := range result.Leases {
+			one.Addresses = append(one.Addresses, lease.Addr)
+		}
+		all[req.Key] = one
+	}
+	return all
 }

@@ -80,7 +80,7 @@ type Input struct {
 type Level string
 
 const (
-	Refused   Level = "refused"       // not converted
+	Refused   Level = "refused"       // not converted, or an address would be lost
 	NoEqual   Level = "no equivalent" // Herald has no such setting
 	Check     Level = "check"         // converted, but the user has to check or do something
 	NotNeeded Level = "not needed"    // Herald does not need this setting
@@ -124,8 +124,8 @@ func (r Result) Complete() bool {
 }
 
 // Convert converts configuration of the product.
-func (p Product) Convert(inputs []Input) Result {
-	c := &conversion{product: p, pools: map[string]string{}}
+func (p Product) Convert(inputs []Input, predict Predictor) Result {
+	c := &conversion{product: p, pools: map[string]string{}, namespaces: map[string]map[string]string{}}
 	for _, in := range inputs {
 		for _, s := range c.read(in) {
 			c.convert(s)
@@ -136,8 +136,8 @@ func (p Product) Convert(inputs []Input) Result {
 	}
 	services := c.loadBalancers()
 	annotations := c.annotations(services)
-	objects, cfg := c.validate()
-	c.reportLostAddresses(services, cfg)
+	objects, cluster := c.validate()
+	c.reportLosses(services, cluster, predict)
 	if len(objects)+len(services) == 0 && (Result{Remarks: c.remarks}).Complete() {
 		c.refuse("", 0, "nothing was created: there are no pools, advertisements or Services of %s", p.Title)
 	}
@@ -174,6 +174,8 @@ func (c *conversion) convert(s *source) {
 	switch {
 	case s.group == "" && s.kind == "Service":
 		c.services = append(c.services, s)
+	case s.group == "" && s.kind == "Namespace":
+		c.namespace(s)
 	case known && owner.Name != c.product.Name:
 		c.report(s, s.node.Line, "", Refused, "it is configuration of %s: heraldctl migrate %s converts it", owner.Title, owner.Name)
 	case known && isTemplate(s.node):
@@ -229,6 +231,8 @@ type conversion struct {
 	local    []*draft          // pools that are announced by ARP and NDP
 	remote   []*draft          // pools that are announced by BGP
 	remarks  []Remark
+
+	namespaces map[string]map[string]string // labels of the Namespaces in the input
 }
 
 func (c *conversion) report(s *source, line int, field string, level Level, format string, args ...any) {

@@ -44,7 +44,7 @@ func convert(t *testing.T, p Product, dir string) Result {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return p.Convert([]Input{{Name: "in.yaml", Text: string(text)}})
+	return p.convert([]Input{{Name: "in.yaml", Text: string(text)}})
 }
 
 // remarks returns everything in a Result except the objects.
@@ -106,7 +106,7 @@ func TestCompleteReportsFullConversion(t *testing.T) {
 		{"no input", "", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if r := metalLB.Convert([]Input{{Name: "in.yaml", Text: c.text}}); r.Complete() != c.complete {
+			if r := metalLB.convert([]Input{{Name: "in.yaml", Text: c.text}}); r.Complete() != c.complete {
 				t.Errorf("complete %v, want %v:\n%s", r.Complete(), c.complete, remarks(r))
 			}
 		})
@@ -134,7 +134,7 @@ func TestSelectorsOfManyNodesAreCombined(t *testing.T) {
 	for i := range 2 * maxSelectors {
 		fmt.Fprintf(&selectors, ", {matchLabels: {%s: n%d}}", corev1.LabelHostname, i)
 	}
-	r := metalLB.Convert([]Input{{Name: "in.yaml", Text: fmt.Sprintf(text, selectors.String())}})
+	r := metalLB.convert([]Input{{Name: "in.yaml", Text: fmt.Sprintf(text, selectors.String())}})
 	resources, _ := config.Parse("out", map[string]string{"out": Documents(r.Objects)})
 	cfg, _ := config.New(resources)
 	if len(cfg.L2Advertisements) != 1 || len(resources.L2Advertisements[0].Spec.NodeSelectors) > maxSelectors {
@@ -192,7 +192,7 @@ func TestYAMLAliasesAreLimited(t *testing.T) {
 		"billions of values":          {bomb, 0},
 		"an alias in a ConfigMap":     {"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: config, namespace: metallb-system}\ndata:\n  config: 'address-pools: &a [*a]'\n", 0},
 	} {
-		r := metalLB.Convert([]Input{{Name: "in.yaml", Text: c.text}})
+		r := metalLB.convert([]Input{{Name: "in.yaml", Text: c.text}})
 		if len(r.Objects) != c.objects || c.objects == 0 && !strings.Contains(remarks(r), "the aliases stand for more than") {
 			t.Errorf("%s: %d objects, want %d; findings:\n%.500s", name, len(r.Objects), c.objects, remarks(r))
 		}
@@ -208,7 +208,7 @@ func TestTimeGrowsWithTheNumberOfRangesOnly(t *testing.T) {
 		}
 		var before, after syscall.Rusage
 		err := syscall.Getrusage(syscall.RUSAGE_SELF, &before)
-		metalLB.Convert([]Input{{Name: "in.yaml", Text: "apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: lan}\nspec:\n  addresses:\n" + addresses.String()}})
+		metalLB.convert([]Input{{Name: "in.yaml", Text: "apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: lan}\nspec:\n  addresses:\n" + addresses.String()}})
 		if err := errors.Join(err, syscall.Getrusage(syscall.RUSAGE_SELF, &after)); err != nil {
 			t.Fatal(err)
 		}
@@ -226,14 +226,14 @@ func TestOutputObeysLimitsOfTheAPIServer(t *testing.T) {
 	for i := range 1025 {
 		fmt.Fprintf(&addresses, "  - 10.0.%d.%d/32\n", i/128, i%128*2)
 	}
-	r := metalLB.Convert([]Input{{Name: "in.yaml", Text: "apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: lan}\nspec:\n  addresses:\n" + addresses.String()}})
+	r := metalLB.convert([]Input{{Name: "in.yaml", Text: "apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: lan}\nspec:\n  addresses:\n" + addresses.String()}})
 	if len(r.Objects) > 0 || !strings.Contains(remarks(r), "in.yaml:6: refused: IPAddressPool lan spec.addresses: has 1025 entries, and the API server accepts 1024 at most") {
 		t.Errorf("%d objects, findings:\n%s", len(r.Objects), remarks(r))
 	}
 }
 
 func TestSettingsOfGitOpsToolsAreReported(t *testing.T) {
-	r := metalLB.Convert([]Input{{Name: "in.yaml", Text: `apiVersion: metallb.io/v1beta1
+	r := metalLB.convert([]Input{{Name: "in.yaml", Text: `apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata:
   name: lan
@@ -269,7 +269,7 @@ func TestOtherFilesOfARepositoryAreReportedOnce(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		inputs = append(inputs, Input{Name: name, Text: files[name], Found: true})
 	}
-	r := metalLB.Convert(inputs)
+	r := metalLB.convert(inputs)
 	var got strings.Builder
 	for _, o := range r.Objects {
 		fmt.Fprintf(&got, "%s %s\n", o.Kind, o.Name)
@@ -286,7 +286,7 @@ metallb/release.yaml:7: check: configInline address-pools[0] spec.interfaces: it
 	if got.WriteString(remarks(r)); !strings.HasPrefix(got.String(), want) {
 		t.Errorf("got\n%s\nwant\n%s", &got, want)
 	}
-	if r := kubeVIP.Convert([]Input{{Name: "cm", Text: files["kube-vip/configmap-of-another.yaml"]}}); r.Complete() || !strings.Contains(remarks(r), "nothing was created") {
+	if r := kubeVIP.convert([]Input{{Name: "cm", Text: files["kube-vip/configmap-of-another.yaml"]}}); r.Complete() || !strings.Contains(remarks(r), "nothing was created") {
 		t.Errorf("another product's ConfigMap is taken for kube-vip's:\n%s", remarks(r))
 	}
 }
@@ -299,7 +299,7 @@ func TestDamagedFilesAreRefusedWithTheCause(t *testing.T) {
 		strings.Replace(pool, "  name", "\tname", 1):      "in.yaml:4: refused: : invalid YAML, so the rest of the file was not read: the line is indented with a tab",
 		"```\n" + pool + "```\n":                          "in.yaml:1: refused: : invalid YAML, so the rest of the file was not read: this line marks code in Markdown",
 	} {
-		if r := metalLB.Convert([]Input{{Name: "in.yaml", Text: text}}); len(r.Objects) > 0 || !strings.Contains(remarks(r), want) {
+		if r := metalLB.convert([]Input{{Name: "in.yaml", Text: text}}); len(r.Objects) > 0 || !strings.Contains(remarks(r), want) {
 			t.Errorf("%q: %d objects,\n%s\nwant %s", text, len(r.Objects), remarks(r), want)
 		}
 	}

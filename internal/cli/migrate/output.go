@@ -21,7 +21,7 @@ type Object struct {
 }
 
 // validate returns the drafts that Herald accepts together, and their configuration. It reports why the others are rejected.
-func (c *conversion) validate() (out []Object, cfg *config.Config) {
+func (c *conversion) validate() (out []Object, cluster Cluster) {
 	slices.SortStableFunc(c.drafts, func(x, y *draft) int { return cmp.Or(cmp.Compare(x.kind, y.kind), cmp.Compare(x.name, y.name)) })
 	var drafts []*draft
 	for i, d := range c.drafts {
@@ -34,10 +34,9 @@ func (c *conversion) validate() (out []Object, cfg *config.Config) {
 		}
 	}
 	for {
-		var resources config.Resources
 		var problems []config.Problem
-		resources, drafts = c.parse(drafts)
-		cfg, problems = config.New(resources)
+		cluster.Resources, drafts = c.parse(drafts)
+		cluster.Config, problems = config.New(cluster.Resources)
 		refused := slices.DeleteFunc(slices.Clone(problems), func(p config.Problem) bool { return p.Condition == config.ConditionResolvedRefs })
 		if len(refused) == 0 {
 			c.reportProblems(drafts, problems, Check)
@@ -53,7 +52,7 @@ func (c *conversion) validate() (out []Object, cfg *config.Config) {
 	for _, d := range drafts {
 		out = append(out, Object{d.kind, d.name, d.text})
 	}
-	return out, cfg
+	return out, cluster
 }
 
 // reportProblems reports problems of drafts at their place in the input.

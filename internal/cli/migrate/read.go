@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -214,6 +215,19 @@ func resolveYAMLAliases(n *yaml.Node) error {
 		return fmt.Errorf("the aliases stand for more than %d values: write the values out", maxAliased)
 	}
 	return nil
+}
+
+// decode reads a node into a type of the Kubernetes API, which has only tags for JSON.
+func decode(n *yaml.Node, into any) error {
+	var value any
+	if err := n.Decode(&value); err != nil {
+		return err
+	}
+	raw, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(raw, into)
 }
 
 // Child returns the node at a path of keys, or nil.

@@ -2,15 +2,15 @@ package migrate
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
-	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -28,7 +28,7 @@ func (c *conversion) loadBalancers() (all []loadBalancer) {
 			all = append(all, b)
 		}
 	}
-	slices.SortFunc(all, func(x, y loadBalancer) int {
+	slices.SortStableFunc(all, func(x, y loadBalancer) int {
 		return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
 	})
 	return all
@@ -44,7 +44,6 @@ func (c *conversion) annotations(all []loadBalancer) []Annotations {
 		if len(b.set) > 0 {
 			out = append(out, Annotations{b.Namespace, b.Name, b.set})
 		}
-		c.checkRequest(b)
 	}
 	return out
 }
@@ -52,19 +51,11 @@ func (c *conversion) annotations(all []loadBalancer) []Annotations {
 // loadBalancer converts a Service. It returns false if the Service has another type or is invalid.
 func (c *conversion) loadBalancer(s *source) (loadBalancer, bool) {
 	svc := &corev1.Service{}
-	var value any
-	err := s.node.Decode(&value)
-	if err == nil {
-		var raw []byte
-		if raw, err = json.Marshal(value); err == nil {
-			err = json.Unmarshal(raw, svc)
-		}
-	}
-	if err != nil {
+	if err := decode(s.node, svc); err != nil {
 		c.report(s, s.node.Line, "", Refused, "the Service cannot be read: %v", err)
 		return loadBalancer{}, false
 	}
-	if svc.Spec.Type != corev1.ServiceTypeLoadBalancer {
+	if svc.Spec.Type != corev1.ServiceTypeLoadBalancer || svc.DeletionTimestamp != nil {
 		return loadBalancer{}, false
 	}
 	svc.Namespace = cmp.Or(svc.Namespace, corev1.NamespaceDefault)
@@ -75,14 +66,17 @@ func (c *conversion) loadBalancer(s *source) (loadBalancer, bool) {
 	if labels := Child(s.node, "metadata", "labels"); labels != nil {
 		c.reportLabels(s, labels)
 	}
-	if class := svc.Spec.LoadBalancerClass; class != nil && *class != service.Class {
-		c.report(s, s.node.Line, "spec.loadBalancerClass", Check,
-			"the class %s is immutable: recreate the Service without it, or run Herald with --lb-class=%[1]s, which then serves no other", *class)
-	}
-	if c.product.Name == kubeVIPName && svc.Spec.LoadBalancerIP == "0.0.0.0" {
-		c.report(s, s.node.Line, "spec.loadBalancerIP", Check, "0.0.0.0 asked kube-vip for an address of a DHCP server: remove it, and use a pool with spec.dhcp")
-	}
 	return b, true
+}
+
+// namespace records the labels of a Namespace, by which pools select it.
+func (c *conversion) namespace(s *source) {
+	labels := map[string]string{corev1.LabelMetadataName: s.name}
+	node := Child(s.node, "metadata", "labels")
+	for i := 0; node != nil && i+1 < len(node.Content); i += 2 {
+		labels[node.Content[i].Value] = node.Content[i+1].Value
+	}
+	c.namespaces[s.name] = labels
 }
 
 // reportLabels reports annotations of the product that are labels by mistake.
@@ -126,44 +120,58 @@ func (c *conversion) translate(b loadBalancer, notes *yaml.Node) {
 	}
 }
 
-// request returns what the Service requests from Herald with its new annotations.
-func (b loadBalancer) request() service.Request {
+// reportOn adds a remark about a Service.
+func (c *conversion) reportOn(b loadBalancer, field string, level Level, format string, args ...any) {
+	c.report(b.s, b.s.node.Line, field, level, format, args...)
+}
+
+func (b loadBalancer) key() types.NamespacedName {
+	return types.NamespacedName{Namespace: b.Namespace, Name: b.Name}
+}
+
+// held returns the addresses in the Service's status.
+func (b loadBalancer) held() (out []netip.Addr) {
+	for _, h := range service.HeldBy(b.Service) {
+		out = append(out, h.Addr)
+	}
+	return out
+}
+
+// otherClass returns the Service's class if Herald does not serve it by default.
+func (b loadBalancer) otherClass() string {
+	if service.OfClass(b.Service, "") {
+		return ""
+	}
+	return *b.Spec.LoadBalancerClass
+}
+
+// converted returns the Service as Herald would serve it: with its new annotations, and without a class.
+func (b loadBalancer) converted() *corev1.Service {
 	svc := b.DeepCopy()
 	if svc.Annotations == nil {
 		svc.Annotations = map[string]string{}
 	}
 	maps.Copy(svc.Annotations, b.set)
-	class := ""
-	if named := svc.Spec.LoadBalancerClass; named != nil && *named != service.Class {
-		class = *named
+	svc.Spec.LoadBalancerClass = nil
+	if len(svc.Spec.IPFamilies) > 0 || len(svc.Spec.ClusterIPs) > 0 {
+		return svc
 	}
-	if len(svc.Spec.IPFamilies) == 0 && len(svc.Spec.ClusterIPs) == 0 { // a Service from a file, without the defaults of the API server
-		svc.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
-		svc.Spec.IPFamilyPolicy = new(corev1.IPFamilyPolicyRequireDualStack)
+	// A Service from a file lacks the defaults of the API server. It has the families of its addresses, or else any.
+	svc.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
+	svc.Spec.IPFamilyPolicy = new(corev1.IPFamilyPolicyPreferDualStack)
+	req, _ := service.Of(svc, "")
+	if addrs := slices.Concat(req.Addresses, b.held()); len(addrs) > 0 {
+		svc.Spec.IPFamilies = slices.DeleteFunc(svc.Spec.IPFamilies, func(family corev1.IPFamily) bool {
+			return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return service.FamilyOf(a) == family })
+		})
 	}
-	req, _ := service.Of(svc, class)
+	return svc
+}
+
+// request returns what the Service requests from Herald with its new annotations.
+func (b loadBalancer) request() service.Request {
+	req, _ := service.Of(b.converted(), "")
 	return req
-}
-
-// checkRequest reports requests that Herald would reject.
-func (c *conversion) checkRequest(b loadBalancer) {
-	if fault := b.request().Fault; fault != nil {
-		c.report(b.s, b.s.node.Line, "", Check, "Herald would give it no address: %s", fault.Message)
-	}
-}
-
-// reportLostAddresses reports addresses of Services that are not in any new pool. If the input has no pools, they are elsewhere.
-func (c *conversion) reportLostAddresses(all []loadBalancer, cfg *config.Config) {
-	if !slices.ContainsFunc(c.drafts, func(d *draft) bool { return d.kind == config.KindIPAddressPool }) {
-		return
-	}
-	for _, b := range all {
-		for _, held := range service.HeldBy(b.Service) {
-			if _, ok := cfg.PoolOf(held.Addr); !ok {
-				c.report(b.s, b.s.node.Line, "status.loadBalancer", Refused, "no pool here has %v, so the Service would lose it: add it to a pool", held.Addr)
-			}
-		}
-	}
 }
 
 // shareByAddress adds sharing keys to Services with the same address. kube-vip does not require them.
