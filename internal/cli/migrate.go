@@ -34,8 +34,8 @@ func (a *app) migrate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate " + strings.Join(products, "|") + " [-f FILE...]",
 		Short: "Convert the configuration of another load balancer",
-		Long: `Convert the configuration of another load balancer, and the annotations of its Services, to Herald's objects. The input is read
-from the cluster or from files. The cluster is not changed.
+		Long: `Convert the configuration of another load balancer, and the requests of its Services and Gateways,
+to Herald's objects. The input is read from the cluster or from files. The cluster is not changed.
 
 The objects are written to standard output, or to files with --dir. Everything that cannot be converted or needs a check is listed on
 standard error.`,
@@ -107,7 +107,30 @@ func (a *app) migrationInputs(ctx context.Context, p migrate.Product, files []st
 	if err != nil {
 		return nil, fmt.Errorf("find the API server: %w", err)
 	}
-	return inputsOf(ctx, client, p)
+	inputs, err := inputsOf(ctx, client, p)
+	if err != nil {
+		return nil, err
+	}
+	gateways, err := gatewayInputs(ctx, client, a.Err)
+	return append(inputs, gateways...), err
+}
+
+// gatewayInputs reads the Gateways, if the cluster has the Gateway API. Without the permission, it only warns: their
+// Services show most of what they request.
+func gatewayInputs(ctx context.Context, client dynamic.Interface, warnings io.Writer) ([]migrate.Input, error) {
+	objects, err := objectsOf(ctx, client, migrate.Gateways)
+	switch {
+	case apierrors.IsForbidden(err):
+		fmt.Fprintf(warnings, "%s: cluster: permission to list %s denied, so only the Services of Gateways were "+
+			"read: if the cluster has Gateways, request it\n", migrate.Check, migrate.Gateways.GroupResource())
+	case err != nil && !apierrors.IsNotFound(err):
+		return nil, clarify("read gateways", err)
+	}
+	var inputs []migrate.Input
+	for _, o := range objects {
+		inputs = append(inputs, migrate.Input{Name: "cluster", Object: o.Object})
+	}
+	return inputs, nil
 }
 
 // inputsOf reads the objects that can contain a product's configuration. Resources that the API server does not serve are skipped.
@@ -198,6 +221,11 @@ func (a *app) reportMigration(r migrate.Result) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(a.Err, "%s created, %s to annotate, %s to read above\n", report.Count(len(r.Objects), "object"), report.Count(len(r.Services), "Service"), report.Count(len(r.Remarks), "line"))
+	annotated := report.Count(len(r.Services), "Service")
+	if len(r.Gateways) > 0 {
+		annotated += " and " + report.Count(len(r.Gateways), "Gateway")
+	}
+	_, err := fmt.Fprintf(a.Err, "%s created, %s to annotate, %s to read above\n",
+		report.Count(len(r.Objects), "object"), annotated, report.Count(len(r.Remarks), "line"))
 	return err
 }

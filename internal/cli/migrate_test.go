@@ -13,11 +13,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
+	clienttesting "k8s.io/client-go/testing"
 
 	"heraldlb.io/herald/internal/cli/migrate"
 )
@@ -123,6 +125,9 @@ func TestMigrateExitsWith3IfAnAddressWouldBeLost(t *testing.T) {
 		ips   = "metallb.io/loadBalancerIPs: "
 		from  = "metallb.io/address-pool: "
 		share = "metallb.io/allow-shared-ip: key"
+
+		gateway = "---\n{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, " +
+			"metadata: {name: web, namespace: shop}, spec: {addresses: [{value: 198.51.100.1}]}}\n"
 	)
 	pools := fmt.Sprintf(pool, "lan", "addresses: [192.0.2.1-192.0.2.2]") +
 		fmt.Sprintf(pool, "team", "addresses: [192.0.2.10/32], serviceAllocation: {namespaces: [team]}") +
@@ -152,6 +157,9 @@ func TestMigrateExitsWith3IfAnAddressWouldBeLost(t *testing.T) {
 		{"it holds an address of such a pool", exposed("web", "", "", "192.0.2.10"), "does not select"},
 		{"its namespace has other labels", fmt.Sprintf(shop, "tin") + exposed("web", from+"gold", ""), "does not select"},
 		{"it holds one address and requests another", exposed("web", ips+"192.0.2.2", "", "192.0.2.1"), "keep 192.0.2.1"},
+		{"no pool has the address of a Gateway", gateway, "no pool here"},
+		{"a Service has the address of a Gateway",
+			exposed("a", "", "", "192.0.2.1") + strings.Replace(gateway, "198.51.100", "192.0.2", 1), "held by"},
 		{"it has another class", exposed("web", "", "loadBalancerClass: old", "192.0.2.1"), "--lb-class=old"},
 		{"two request one address", exposed("a", ips+"192.0.2.1", "") + exposed("web", ips+"192.0.2.1", ""), "held by"},
 		{"two share a port", exposed("a", share, "", "192.0.2.1") + exposed("web", share, "", "192.0.2.1"), "port 80"},
@@ -159,7 +167,7 @@ func TestMigrateExitsWith3IfAnAddressWouldBeLost(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			code, _, errOut := migrated(pools+c.input, "metallb", "-f", "-")
-			line := regexp.MustCompile(`(?m)^refused: .*Service shop/web.*` + regexp.QuoteMeta(c.refused))
+			line := regexp.MustCompile(`(?m)^refused: .*(Service|Gateway) shop/web.*` + regexp.QuoteMeta(c.refused))
 			if c.refused == "" && code != ExitOK {
 				t.Errorf("code %d, want 0:\n%s", code, errOut)
 			}
@@ -179,7 +187,7 @@ func TestMigrateExitCodeWithoutResult(t *testing.T) {
 
 // foreign returns a client for a cluster with the CRDs of all products, and these objects.
 func foreign(objects ...runtime.Object) *dynamicfake.FakeDynamicClient {
-	kinds := map[schema.GroupVersionResource]string{}
+	kinds := map[schema.GroupVersionResource]string{migrate.Gateways.GroupVersionResource: "AnyList"}
 	for _, p := range migrate.Products() {
 		for _, r := range p.Resources {
 			kinds[r.GroupVersionResource] = "AnyList"
@@ -236,5 +244,26 @@ func TestMigrateReadsFromTheAPIServer(t *testing.T) {
 	got := run(t, api, "migrate", "kube-vip-cloud-provider")
 	if got.code != ExitAttention || !strings.Contains(got.out, "- 192.0.2.1-192.0.2.9") || !strings.Contains(got.err, "no equivalent: cluster: ConfigMap kube-system/kubevip data.search-order") {
 		t.Errorf("code %d, output\n%s\nerrors\n%s", got.code, got.out, got.err)
+	}
+}
+
+func TestMigrateReadsGatewaysIfItMay(t *testing.T) {
+	client := foreign()
+	gateway := &unstructured.Unstructured{}
+	gateway.SetName("web")
+	gateways := client.Resource(migrate.Gateways.GroupVersionResource).Namespace("shop")
+	if _, err := gateways.Create(t.Context(), gateway, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	var warnings strings.Builder
+	if inputs, err := gatewayInputs(t.Context(), client, &warnings); err != nil || len(inputs) != 1 {
+		t.Errorf("%d inputs, %v; want the Gateway", len(inputs), err)
+	}
+
+	client.PrependReactor("list", "gateways", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, apierrors.NewForbidden(migrate.Gateways.GroupResource(), "", nil)
+	})
+	if _, err := gatewayInputs(t.Context(), client, &warnings); err != nil || warnings.Len() == 0 {
+		t.Errorf("without the permission: error %v, warnings %q; want only a warning", err, &warnings)
 	}
 }

@@ -52,8 +52,9 @@ func (c *conversion) reportLosses(all []loadBalancer, cluster Cluster, predict P
 			continue
 		}
 		if class := b.otherClass(); class != "" {
-			c.reportOn(b, "spec.loadBalancerClass", Refused, "Herald does not serve the class %s, which is immutable: "+
-				"recreate the Service without it, or run Herald with --lb-class=%[1]s, which then serves no other", class)
+			c.reportOn(b, "spec.loadBalancerClass", Refused, "Herald does not serve the class %s, which is "+
+				"immutable: unless its controller stays, recreate the Service without it, or run Herald with "+
+				"--lb-class=%[1]s, which then serves no other", class)
 		}
 		if i > 0 && all[i-1].key() == b.key() {
 			c.reportOn(b, "", Check, "the input has it more than once, and only the addresses of the first were "+

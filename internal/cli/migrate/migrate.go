@@ -41,6 +41,9 @@ type Resource struct {
 	Namespace, Name string
 }
 
+// Gateways is read in addition to the Resources of each product.
+var Gateways = resources(gatewayGroup+"/v1", "gateways")[0]
+
 // resources returns resources of an API version, of which all objects are needed.
 func resources(groupVersion string, names ...string) (out []Resource) {
 	version, _ := schema.ParseGroupVersion(groupVersion)
@@ -110,11 +113,13 @@ func (r Remark) About() string { return strings.TrimSpace(r.Object + " " + r.Fie
 type Annotations struct {
 	Namespace, Name string
 	Set             map[string]string
+	Infrastructure  bool // they belong in spec.infrastructure of a Gateway, and not in its metadata
 }
 
 type Result struct {
 	Objects  []Object      // sorted by kind and name
 	Services []Annotations // sorted by namespace and name
+	Gateways []Annotations // in the order of their Services
 	Remarks  []Remark      // by place
 }
 
@@ -135,7 +140,7 @@ func (p Product) Convert(inputs []Input, predict Predictor) Result {
 		p.finish(c)
 	}
 	services := c.loadBalancers()
-	annotations := c.annotations(services)
+	ofServices, ofGateways := c.annotations(services)
 	objects, cluster := c.validate()
 	c.reportLosses(services, cluster, predict)
 	if len(objects)+len(services) == 0 && (Result{Remarks: c.remarks}).Complete() {
@@ -144,7 +149,7 @@ func (p Product) Convert(inputs []Input, predict Predictor) Result {
 	slices.SortStableFunc(c.remarks, func(x, y Remark) int {
 		return cmp.Or(cmp.Compare(x.File, y.File), cmp.Compare(x.Line, y.Line), cmp.Compare(x.Object, y.Object))
 	})
-	return Result{objects, annotations, summarize(c.remarks)}
+	return Result{objects, ofServices, ofGateways, summarize(c.remarks)}
 }
 
 // summarize combines the remarks that say the same about objects and files that are not the product's. A repository can have thousands of them.
@@ -174,6 +179,10 @@ func (c *conversion) convert(s *source) {
 	switch {
 	case s.group == "" && s.kind == "Service":
 		c.services = append(c.services, s)
+	case s.group == gatewayGroup && s.kind == "Gateway" && isTemplate(s.node):
+		c.report(s, s.node.Line, "", Check, notRendered)
+	case s.group == gatewayGroup && s.kind == "Gateway":
+		c.gateways = append(c.gateways, s)
 	case s.group == "" && s.kind == "Namespace":
 		c.namespace(s)
 	case known && owner.Name != c.product.Name:
@@ -226,6 +235,7 @@ type conversion struct {
 	product  Product
 	drafts   []*draft
 	services []*source
+	gateways []*source
 	pools    map[string]string // new names of renamed pools
 	aliases  [][2]string       // names of communities that Herald does not support, and their values
 	local    []*draft          // pools that are announced by ARP and NDP

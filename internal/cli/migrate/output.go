@@ -3,6 +3,7 @@ package migrate
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -161,13 +162,38 @@ func (r Result) Script() string {
 		b.WriteString("# If you keep the Services in Git, add the annotations there too. Otherwise a Service that is created again gets another address.\n")
 	}
 	for _, s := range r.Services {
-		fmt.Fprintf(&b, "kubectl annotate --overwrite service -n %s %s", quote(s.Namespace), quote(s.Name))
-		for _, key := range slices.Sorted(maps.Keys(s.Set)) {
-			fmt.Fprintf(&b, " %s", quote(key+"="+s.Set[key]))
-		}
-		b.WriteString("\n")
+		b.WriteString(s.command("service"))
+	}
+	if len(r.Gateways) > 0 {
+		b.WriteString("# If you keep the Gateways in Git, change them there too. They pass the annotations on.\n")
+	}
+	for _, g := range r.Gateways {
+		b.WriteString(g.command("gateways." + gatewayGroup))
 	}
 	return b.String()
+}
+
+// command returns the line of a script that adds the annotations to an object of this resource.
+func (a Annotations) command(resource string) string {
+	object := fmt.Sprintf("%s -n %s %s", resource, quote(a.Namespace), quote(a.Name))
+	if a.Infrastructure {
+		set, _ := json.Marshal(a.Set) // strings cause no error
+		patch := fmt.Sprintf(`{"spec":{"infrastructure":{"annotations":%s}}}`, set)
+		return fmt.Sprintf("kubectl patch %s --type merge -p %s\n", object, quote(patch))
+	}
+	line := "kubectl annotate --overwrite " + object
+	for _, pair := range a.pairs() {
+		line += " " + quote(pair)
+	}
+	return line + "\n"
+}
+
+// pairs returns the annotations as KEY=VALUE, sorted.
+func (a Annotations) pairs() (out []string) {
+	for _, key := range slices.Sorted(maps.Keys(a.Set)) {
+		out = append(out, key+"="+a.Set[key])
+	}
+	return out
 }
 
 func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

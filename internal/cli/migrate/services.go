@@ -17,35 +17,47 @@ import (
 // loadBalancer is a Service of type LoadBalancer in the input, and the annotations to add.
 type loadBalancer struct {
 	*corev1.Service
-	s   *source
-	set map[string]string
+	s       *source
+	gateway *gateway // for which the Service is created, or nil
+	set     map[string]string
 }
 
-// loadBalancers returns the Services of type LoadBalancer, sorted by namespace and name.
+// loadBalancers returns the Services of type LoadBalancer, including those of Gateways, sorted by namespace and name.
 func (c *conversion) loadBalancers() (all []loadBalancer) {
 	for _, s := range c.services {
 		if b, ok := c.loadBalancer(s); ok {
 			all = append(all, b)
 		}
 	}
+	all = c.withGateways(all)
 	slices.SortStableFunc(all, func(x, y loadBalancer) int {
 		return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
 	})
 	return all
 }
 
-// annotations returns the annotations with which Services request the same from Herald as from the product.
-func (c *conversion) annotations(all []loadBalancer) []Annotations {
+// annotations returns the annotations with which Services and Gateways request the same from Herald as from the
+// product.
+func (c *conversion) annotations(all []loadBalancer) (services, gateways []Annotations) {
 	for _, share := range c.product.share {
 		share(all)
 	}
-	var out []Annotations
 	for _, b := range all {
-		if len(b.set) > 0 {
-			out = append(out, Annotations{b.Namespace, b.Name, b.set})
+		switch g := b.gateway; {
+		case len(b.set) == 0:
+		case g != nil:
+			a := Annotations{Namespace: g.Namespace, Name: g.Name, Set: b.set, Infrastructure: !g.inherits()}
+			gateways = append(gateways, a)
+			c.reportGateway(b, a)
+		default:
+			services = append(services, Annotations{Namespace: b.Namespace, Name: b.Name, Set: b.set})
+			if owners := b.OwnerReferences; len(owners) > 0 {
+				c.reportOn(b, "metadata.ownerReferences", Check, "the controller of %s %s may remove the new "+
+					"annotations: add them to its settings for this Service", owners[0].Kind, owners[0].Name)
+			}
 		}
 	}
-	return out
+	return services, gateways
 }
 
 // loadBalancer converts a Service. It returns false if the Service has another type or is invalid.
@@ -59,13 +71,12 @@ func (c *conversion) loadBalancer(s *source) (loadBalancer, bool) {
 		return loadBalancer{}, false
 	}
 	svc.Namespace = cmp.Or(svc.Namespace, corev1.NamespaceDefault)
-	b := loadBalancer{svc, s, map[string]string{}}
+	b := loadBalancer{Service: svc, s: s, set: map[string]string{}}
 	if notes := Child(s.node, "metadata", "annotations"); notes != nil {
 		c.translate(b, notes)
 	}
-	if labels := Child(s.node, "metadata", "labels"); labels != nil {
-		c.reportLabels(s, labels)
-	}
+	c.reportMisplaced(s, Child(s.node, "metadata", "labels"),
+		"it is a label here, which neither "+c.product.Title+" nor Herald reads: write it as an annotation")
 	return b, true
 }
 
@@ -79,12 +90,12 @@ func (c *conversion) namespace(s *source) {
 	c.namespaces[s.name] = labels
 }
 
-// reportLabels reports annotations of the product that are labels by mistake.
-func (c *conversion) reportLabels(s *source, labels *yaml.Node) {
-	for i := 0; i+1 < len(labels.Content); i += 2 {
-		key := labels.Content[i]
+// reportMisplaced reports annotations of the product in a mapping where they have no effect. The mapping may be nil.
+func (c *conversion) reportMisplaced(s *source, mapping *yaml.Node, message string) {
+	for i := 0; mapping != nil && i+1 < len(mapping.Content); i += 2 {
+		key := mapping.Content[i]
 		if slices.ContainsFunc(c.product.annotations, func(r rule) bool { return r.from == key.Value }) {
-			c.report(s, key.Line, key.Value, Check, "it is a label here, which neither %s nor Herald reads: write it as an annotation", c.product.Title)
+			c.report(s, key.Line, key.Value, Check, "%s", message)
 		}
 	}
 }
