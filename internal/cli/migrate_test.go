@@ -138,6 +138,7 @@ func TestMigrateExitsWith3IfAnAddressWouldBeLost(t *testing.T) {
 		refused     string // part of the line; empty if no address is lost
 	}{
 		{"it keeps its address", exposed("web", ips+"192.0.2.1", "", "192.0.2.1"), ""},
+		{"it keeps two addresses", exposed("web", ips+"'192.0.2.1,192.0.2.2'", "", "192.0.2.1", "192.0.2.2"), ""},
 		{"it gets an address", exposed("web", "", ""), ""},
 		{"a later one requests the lowest address", exposed("web", "", "") + exposed("www", ips+"192.0.2.1", ""), ""},
 		{"it is in the input twice", strings.Repeat(exposed("web", ips+"192.0.2.1", ""), 2), ""},
@@ -155,11 +156,13 @@ func TestMigrateExitsWith3IfAnAddressWouldBeLost(t *testing.T) {
 		{"its pool is refused", fmt.Sprintf(pool, "bad", "") + exposed("web", from+"bad", ""), "not found"},
 		{"its pool is for another namespace", exposed("web", from+"team", ""), "does not select"},
 		{"it holds an address of such a pool", exposed("web", "", "", "192.0.2.10"), "does not select"},
-		{"its namespace has other labels", fmt.Sprintf(shop, "tin") + exposed("web", from+"gold", ""), "does not select"},
-		{"it holds one address and requests another", exposed("web", ips+"192.0.2.2", "", "192.0.2.1"), "keep 192.0.2.1"},
+		{"its namespace is not gold", fmt.Sprintf(shop, "tin") + exposed("web", from+"gold", ""), "not select"},
+		{"it requests another address", exposed("web", ips+"192.0.2.2", "", "192.0.2.1"), "keep 192.0.2.1"},
 		{"no pool has the address of a Gateway", gateway, "no pool here"},
 		{"a Service has the address of a Gateway",
 			exposed("a", "", "", "192.0.2.1") + strings.Replace(gateway, "198.51.100", "192.0.2", 1), "held by"},
+		{"it holds two addresses and requests none", exposed("web", "", "", "192.0.2.1", "192.0.2.2"), "request all"},
+		{"one of its pools does not exist", exposed("web", from+"'lan,gone'", ""), "not found"},
 		{"it has another class", exposed("web", "", "loadBalancerClass: old", "192.0.2.1"), "--lb-class=old"},
 		{"two request one address", exposed("a", ips+"192.0.2.1", "") + exposed("web", ips+"192.0.2.1", ""), "held by"},
 		{"two share a port", exposed("a", share, "", "192.0.2.1") + exposed("web", share, "", "192.0.2.1"), "port 80"},

@@ -139,7 +139,7 @@ func (c *conversion) expectedService(g *gateway) (b loadBalancer, requests bool)
 	}
 	c.convertAddresses(b)
 	req := b.request()
-	return b, len(b.set)+len(req.Addresses) > 0 || req.Pool != "" || req.Sharing.Key != "" || req.Fault != nil
+	return b, len(b.set)+len(req.Addresses)+len(req.Pools) > 0 || req.Sharing.Key != "" || req.Fault != nil
 }
 
 // reportNames reports the entries of spec.addresses that are not IP addresses.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -129,8 +130,9 @@ func (f forecast) loss(b loadBalancer) (Level, string) {
 func (f forecast) unmet(req service.Request, wanted []netip.Addr) string {
 	got := f.assignments[req.Key]
 	lost := missing(wanted, got.Addresses)
+	tooFew := len(got.Addresses) < max(1, len(req.Pools))
 	switch {
-	case got.Refusal != nil && (lost != nil || len(got.Addresses) == 0):
+	case got.Refusal != nil && (lost != nil || tooFew):
 		return "Herald would refuse it an address: " + got.Refusal.Message
 	case lost != nil:
 		return fmt.Sprintf("Herald would not let it keep %v, and give it %s: %s",
@@ -140,9 +142,9 @@ func (f forecast) unmet(req service.Request, wanted []netip.Addr) string {
 	for _, addr := range wanted {
 		pool, _ := f.cfg.PoolOf(addr)
 		switch {
-		case req.Pool != "" && req.Pool != pool.Name:
+		case len(req.Pools) > 0 && !slices.Contains(req.Pools, pool.Name):
 			return fmt.Sprintf("it requests the pool %s, but its address %v is in the pool %s: request that one",
-				req.Pool, addr, pool.Name)
+				strings.Join(req.Pools, ", "), addr, pool.Name)
 		case !f.admits(pool, req):
 			return fmt.Sprintf("the pool %s does not select it, so it has %v only until it is created again: "+
 				"change serviceAllocation of the pool", pool.Name, addr)
@@ -186,7 +188,7 @@ func (f forecast) lacksLabels(req service.Request, wanted []netip.Addr) bool {
 	return slices.ContainsFunc(f.cfg.Pools, func(pool config.Pool) bool {
 		suitable := slices.ContainsFunc(wanted, pool.Addresses.Contains)
 		if len(wanted) == 0 {
-			suitable = req.Pool == "" && pool.AutoAssign || req.Pool == pool.Name
+			suitable = len(req.Pools) == 0 && pool.AutoAssign || slices.Contains(req.Pools, pool.Name)
 		}
 		return suitable && pool.SelectsNamespaces()
 	})

@@ -32,7 +32,7 @@ var pureLB = Product{
 		[]rule{
 			{from: "purelb.io/allow-shared-ip", to: service.AnnotationAllowSharedIP, note: "heraldlb.io/allow-shared-namespaces is added if Services of several namespaces share the key"},
 			{from: "purelb.io/allow-local", level: NotNeeded, note: "with externalTrafficPolicy Local, only a node with an endpoint announces the address"},
-			{from: "purelb.io/multi-pool", level: NoEqual, note: "a Service has one address of each family: make a Service for each address"},
+			{from: "purelb.io/multi-pool", level: NoEqual, note: multiPoolNote},
 		},
 		unconverted("", "PureLB's own", "purelb.io/allocated-by", "purelb.io/allocated-from", "purelb.io/pool-type", "purelb.io/skip-ipv6-dad",
 			"purelb.io/announcing", "purelb.io/announcing-IPv4", "purelb.io/announcing-IPv6")),
@@ -82,6 +82,9 @@ const (
 	patternNote  = "a regular expression becomes a shell pattern if possible: eth* for eth, and eth0 for ^eth0$"
 	subnetNote   = "Herald knows the subnets of the nodes' interfaces"
 	externalNote = "Herald assigns only addresses of its own pools: write an IPAddressPool with a range that the other system leaves to it"
+
+	multiPoolNote = "Herald does not assign an address from each range of a pool: list the Service's addresses in " +
+		"heraldlb.io/addresses, or make a pool of each range and list the pools in heraldlb.io/address-pool"
 )
 
 // pureLBRanges returns the rules for local and remote groups.
@@ -94,7 +97,7 @@ func pureLBRanges(prefix string) []rule {
 		out = append(out, rule{from: prefix + key, convert: poolsOf, note: "as v4pool and v6pool, each"})
 	}
 	return append(out,
-		rule{from: prefix + "multiPool", level: NoEqual, note: "a Service has one address of each family"},
+		rule{from: prefix + "multiPool", level: NoEqual, note: multiPoolNote},
 		rule{from: prefix + "balancePools", level: NoEqual, note: "addresses are assigned from the lowest on: make a pool of each range to steer it by hand"})
 }
 
