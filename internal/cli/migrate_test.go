@@ -157,7 +157,7 @@ func TestMigrateExitsWith3IfAnAddressWouldBeLost(t *testing.T) {
 		{"its pool is for another namespace", exposed("web", from+"team", ""), "does not select"},
 		{"it holds an address of such a pool", exposed("web", "", "", "192.0.2.10"), "does not select"},
 		{"its namespace is not gold", fmt.Sprintf(shop, "tin") + exposed("web", from+"gold", ""), "not select"},
-		{"it requests another address", exposed("web", ips+"192.0.2.2", "", "192.0.2.1"), "keep 192.0.2.1"},
+		{"it requests another address", exposed("web", ips+"192.0.2.2", "", "192.0.2.1"), "lose 192.0.2.1"},
 		{"no pool has the address of a Gateway", gateway, "no pool here"},
 		{"a Service has the address of a Gateway",
 			exposed("a", "", "", "192.0.2.1") + strings.Replace(gateway, "198.51.100", "192.0.2", 1), "held by"},

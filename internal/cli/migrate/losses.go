@@ -135,7 +135,7 @@ func (f forecast) unmet(req service.Request, wanted []netip.Addr) string {
 	case got.Refusal != nil && (lost != nil || tooFew):
 		return "Herald would refuse it an address: " + got.Refusal.Message
 	case lost != nil:
-		return fmt.Sprintf("Herald would not let it keep %v, and give it %s: %s",
+		return fmt.Sprintf("it would lose %v, and have only %s: %s",
 			lost[0], text.Join(got.Addresses, ", "), f.remedy(req, lost[0]))
 	}
 	// A Service keeps what it holds, but the same request has to succeed when it is created again.
