@@ -1170,9 +1170,25 @@ spec:
                   rule: '!isIP(self) || ip(self).isGlobalUnicast() || ip(self).isLinkLocalUnicast()
                     || ip(self).isLoopback()'
               peerAddressFrom:
-                description: peerAddressFrom reads the address of the router from
-                  each Node, so that one BGPPeer can serve many racks.
+                description: peerAddressFrom finds the address of the peer for each
+                  node, so that one BGPPeer can serve many racks.
                 properties:
+                  defaultGateway:
+                    description: |-
+                      defaultGateway selects the gateway of the node's default route of this family. With sourceInterface, only
+                      routes through that interface count.
+                    enum:
+                    - IPv4
+                    - IPv6
+                    type: string
+                  nodeAddress:
+                    description: |-
+                      nodeAddress selects a routing daemon on the node itself, at the Node's first InternalIP of this family. The
+                      session comes from 127.0.0.1 or ::1, unless sourceAddress or sourceInterface is set.
+                    enum:
+                    - IPv4
+                    - IPv6
+                    type: string
                   nodeAnnotation:
                     description: nodeAnnotation is the key of the Node's annotation
                       that contains the value.
@@ -1182,9 +1198,11 @@ spec:
                     x-kubernetes-validations:
                     - message: must be the key of a label or annotation, such as example.com/rack-router
                       rule: self.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$')
-                required:
-                - nodeAnnotation
                 type: object
+                x-kubernetes-validations:
+                - message: set one of nodeAnnotation, nodeAddress and defaultGateway
+                  rule: '(has(self.nodeAnnotation) ? 1 : 0) + (has(self.nodeAddress)
+                    ? 1 : 0) + (has(self.defaultGateway) ? 1 : 0) == 1'
               peerPort:
                 default: 179
                 description: peerPort is the TCP port of the router.
@@ -3198,6 +3216,10 @@ spec:
                         last one ended, including the router's NOTIFICATION.
                       maxLength: 1024
                       type: string
+                    onNode:
+                      description: 'onNode: the peer is a routing daemon on the node
+                        itself. Herald does not see whether it passes the routes on.'
+                      type: boolean
                     peer:
                       description: peer is the name of the BGPPeer.
                       type: string

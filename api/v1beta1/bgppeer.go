@@ -50,10 +50,10 @@ type BGPPeerSpec struct {
 	// +optional
 	PeerAddress string `json:"peerAddress,omitempty"`
 
-	// peerAddressFrom reads the address of the router from each Node, so that one BGPPeer can serve many racks.
+	// peerAddressFrom finds the address of the peer for each node, so that one BGPPeer can serve many racks.
 	//
 	// +optional
-	PeerAddressFrom *NodeAnnotationSource `json:"peerAddressFrom,omitempty"`
+	PeerAddressFrom *PeerAddressSource `json:"peerAddressFrom,omitempty"`
 
 	// interface is the node's interface to the router. Without an address, the peer is unnumbered: the speaker finds it
 	// by its IPv6 router advertisements.
@@ -259,14 +259,29 @@ const (
 	DynamicASNExternal DynamicASN = "external"
 )
 
-// NodeAnnotationSource reads a value from each Node.
-type NodeAnnotationSource struct {
+// PeerAddressSource says where each node finds the address of its peer.
+//
+// +kubebuilder:validation:XValidation:rule=`(has(self.nodeAnnotation) ? 1 : 0) + (has(self.nodeAddress) ? 1 : 0) + (has(self.defaultGateway) ? 1 : 0) == 1`,message="set one of nodeAnnotation, nodeAddress and defaultGateway"
+type PeerAddressSource struct {
 	// nodeAnnotation is the key of the Node's annotation that contains the value.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=317
 	// +kubebuilder:validation:XValidation:rule=`self.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$')`,message="must be the key of a label or annotation, such as example.com/rack-router"
-	NodeAnnotation string `json:"nodeAnnotation"`
+	// +optional
+	NodeAnnotation string `json:"nodeAnnotation,omitempty"`
+
+	// nodeAddress selects a routing daemon on the node itself, at the Node's first InternalIP of this family. The
+	// session comes from 127.0.0.1 or ::1, unless sourceAddress or sourceInterface is set.
+	//
+	// +optional
+	NodeAddress IPFamily `json:"nodeAddress,omitempty"`
+
+	// defaultGateway selects the gateway of the node's default route of this family. With sourceInterface, only
+	// routes through that interface count.
+	//
+	// +optional
+	DefaultGateway IPFamily `json:"defaultGateway,omitempty"`
 }
 
 // NodeValueSource reads a value from each Node.

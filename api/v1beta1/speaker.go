@@ -308,6 +308,11 @@ type BGPSession struct {
 	// +optional
 	Address string `json:"address,omitempty"`
 
+	// onNode: the peer is a routing daemon on the node itself. Herald does not see whether it passes the routes on.
+	//
+	// +optional
+	OnNode bool `json:"onNode,omitempty"`
+
 	// state of the session. "Established"; "Idle" while the speaker tries to establish it, in any other state of RFC
 	// 4271; "Waiting" if a requirement is missing; or "Disabled".
 	State string `json:"state"`

@@ -503,6 +503,10 @@ spec:
                         last one ended, including the router's NOTIFICATION.
                       maxLength: 1024
                       type: string
+                    onNode:
+                      description: 'onNode: the peer is a routing daemon on the node
+                        itself. Herald does not see whether it passes the routes on.'
+                      type: boolean
                     peer:
                       description: peer is the name of the BGPPeer.
                       type: string

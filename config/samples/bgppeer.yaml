@@ -51,3 +51,25 @@ spec:
   myASN: 64512
   nodeSelectors:
   - matchLabels: {uplink: direct}
+---
+# A routing daemon on each node, such as BIRD or FRR.
+apiVersion: heraldlb.io/v1beta1
+kind: BGPPeer
+metadata: {name: daemon}
+spec:
+  peerAddressFrom: {nodeAddress: IPv4}
+  peerASN: 64512
+  myASN: 64600
+  nodeSelectors:
+  - matchLabels: {uplink: daemon}
+---
+# The default gateway of each node.
+apiVersion: heraldlb.io/v1beta1
+kind: BGPPeer
+metadata: {name: gateway}
+spec:
+  peerAddressFrom: {defaultGateway: IPv6}
+  dynamicASN: external
+  myASN: 64512
+  nodeSelectors:
+  - matchLabels: {uplink: gateway}

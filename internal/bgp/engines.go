@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/go-kit/log/level"
+
+	"heraldlb.io/herald/internal/netmon"
 )
 
 // engineKey identifies one of the node's GoBGP instances. Usually, there is only one, with the zero key. Each field is
@@ -53,7 +55,7 @@ func (s *Speaker) reconcile(changes []pathChange) {
 	}
 	peers := s.sessions.locate(s.peers, nodeNetwork{
 		addresses: sync.OnceValues(listAddresses), // few peers need them
-		index:     interfaceIndex, route: sourceTo, router: s.finder.Router,
+		index:     interfaceIndex, route: sourceTo, router: s.finder.Router, gateways: netmon.Gateways,
 	})
 	wanted := bfdSessions(peers)
 	s.setBFDSessions(wanted, s.bfdSessions)

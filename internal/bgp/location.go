@@ -133,10 +133,30 @@ type nodeNetwork struct {
 	route func(netip.Addr) (netip.Addr, error)
 	// router returns the link-local addresses of the router on an interface and of the node there.
 	router func(name string) (router, own netip.Addr, err error)
+	// gateways is netmon.Gateways.
+	gateways func(v4 bool, through string) []netip.Addr
 }
 
-// unnumbered reports whether the peer is the router on an interface, whatever its address is.
-func (p Peer) unnumbered() bool { return !p.Address.IsValid() }
+// gatewayFor returns the default gateway that is a node's peer. Of several, it keeps inUse, because a change ends the
+// session. If there is none, it returns the reason, and inUse unless that has the wrong family.
+func gatewayFor(p Peer, node nodeNetwork, inUse netip.Addr) (gateway netip.Addr, missing string) {
+	family := p.AddressFrom.DefaultGateway
+	all := node.gateways(family == v1beta1.IPv4, p.SourceInterface)
+	switch {
+	case slices.Contains(all, inUse):
+		return inUse, ""
+	case len(all) > 0:
+		return all[0], ""
+	case v1beta1.FamilyOf(inUse) == family:
+		gateway = inUse
+	}
+	route := "default route"
+	if p.SourceInterface != "" {
+		route += " through " + p.SourceInterface
+	}
+	return gateway, fmt.Sprintf("the node has no %s with an %s gateway: "+
+		"add one, change the family in defaultGateway, or exclude the node with nodeSelectors", route, family)
+}
 
 // locate finds the addresses for the session with a peer:
 //
@@ -150,7 +170,7 @@ func (p Peer) unnumbered() bool { return !p.Address.IsValid() }
 func locate(p Peer, node nodeNetwork, inUse location) (location, error) {
 	at := location{address: p.Address.WithZone(p.Interface)}
 	var err error
-	if p.unnumbered() {
+	if p.Unnumbered() {
 		at.address, at.source, err = node.router(p.Interface)
 	} else {
 		at.source, err = sourceFor(p, at.address, node, inUse.source)
@@ -163,7 +183,7 @@ func locate(p Peer, node nodeNetwork, inUse location) (location, error) {
 		return location{}, err
 	}
 	// To an unnumbered peer, all routes have an IPv6 next hop.
-	if !p.unnumbered() && slices.ContainsFunc(p.Families, func(f v1beta1.IPFamily) bool { return (f == v1beta1.IPv4) != at.address.Is4() }) {
+	if !p.Unnumbered() && slices.ContainsFunc(p.Families, func(f v1beta1.IPFamily) bool { return (f == v1beta1.IPv4) != at.address.Is4() }) {
 		at.nextHop = otherFamily(p, at, node, inUse.nextHop)
 	}
 	return at, nil

@@ -235,3 +235,26 @@ func TestSessionsRemainWhileTheNodesNetworkCannotBeRead(t *testing.T) {
 		t.Errorf("the session was ended: %+v", got)
 	}
 }
+
+func TestGatewayRemainsThePeerUntilAnotherReplacesIt(t *testing.T) {
+	p := peersOf(t, "tor {peerAddressFrom: {defaultGateway: IPv4}, myASN: 64512, peerASN: 64513}")[0]
+	one, two := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+	var got netip.Addr
+	for _, c := range []struct {
+		when     string
+		gateways []netip.Addr
+		want     netip.Addr
+	}{
+		{"no default route", nil, netip.Addr{}},
+		{"one appears", []netip.Addr{two}, two},
+		{"it gets a second next hop", []netip.Addr{one, two}, two},
+		{"it is gone", nil, two},
+		{"it is back with another gateway", []netip.Addr{one}, one},
+	} {
+		var missing string
+		got, missing = gatewayFor(p, nodeNetwork{gateways: func(bool, string) []netip.Addr { return c.gateways }}, got)
+		if got != c.want || (missing != "") != (c.gateways == nil) {
+			t.Errorf("%s: %v, %q, want %v", c.when, got, missing, c.want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package bgp
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"strings"
 
 	"github.com/go-kit/log"
@@ -57,7 +58,9 @@ func (l logHandler) Handle(_ context.Context, r slog.Record) error {
 			l.sessions.recordError(l.peer, "notification sent to the router: "+describeNotification(code, subcode, text), always)
 		}
 	case notificationReceived:
-		l.sessions.recordError(l.peer, "notification from the router: "+describeNotification(notification(attrs)), always)
+		code, subcode, text := notification(attrs)
+		from, _ := netip.ParseAddr(l.peer) // otherwise, no session has this address
+		l.sessions.recordError(l.peer, describeReceived(from, code, subcode, text), always)
 	}
 	return level.Debug(l.logger).Log(kv...)
 }

@@ -14,6 +14,8 @@ import (
 
 	wire "github.com/osrg/gobgp/v4/pkg/packet/bgp"
 	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/api/v1beta1"
 )
 
 // GoBGP (v4.12.0) neither logs nor reports a NOTIFICATION message that answers its OPEN message: the router expects
@@ -122,7 +124,7 @@ func (q refusalProbe) readRefusal(conn net.Conn) string {
 		}
 		switch body := m.Body.(type) {
 		case *wire.BGPNotification:
-			return "notification from the router: " + describeNotification(body.ErrorCode, body.ErrorSubcode, shutdownText(body))
+			return describeReceived(q.peer.at.address, body.ErrorCode, body.ErrorSubcode, shutdownText(body))
 		case *wire.BGPOpen:
 			if _, err := wire.ValidateOpenMsg(body, q.peer.remoteASN(), q.peer.asn(), q.routerID); err != nil {
 				return "" // GoBGP reports the reason itself
@@ -236,6 +238,16 @@ func describeNotification(code, subcode uint8, text string) string {
 	}
 	if remedy := remedies[[2]uint8{code, subcode}]; remedy != "" {
 		out += ": " + remedy
+	}
+	return out
+}
+
+// describeReceived is describeNotification for a message from the peer at an address.
+func describeReceived(from netip.Addr, code, subcode uint8, text string) string {
+	out := "notification from the router: " + describeNotification(code, subcode, text)
+	if code == wire.BGP_ERROR_FSM_ERROR && from.IsLoopback() { // FRR logs "nexthop_set failed"
+		out += ": FRR accepts no session at a loopback address: replace peerAddress by peerAddressFrom: {nodeAddress: " +
+			string(v1beta1.FamilyOf(from)) + "}"
 	}
 	return out
 }

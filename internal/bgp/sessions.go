@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -37,6 +38,7 @@ type session struct {
 	Session
 	peer            Peer
 	at              location
+	gateway         netip.Addr                          // the last default gateway, if that is the peer
 	offer           []wire.ParameterCapabilityInterface // the capabilities in our OPEN message
 	probed, refused time.Time                           // when the router was last asked why it refuses the session, and when it answered
 	endReason       string                              // why the session is about to end
@@ -68,7 +70,7 @@ func (t *sessions) get(p Peer) *session {
 		t.byName[p.Name] = s
 		t.metrics.addPeer(p.Name)
 	}
-	s.peer = p
+	s.peer, s.OnNode = p, p.OnNode
 	if s.State != Established {
 		s.Families = p.Families
 	}
@@ -82,6 +84,14 @@ func (t *sessions) locate(peers []Peer, node nodeNetwork) []locatedPeer {
 	var out []locatedPeer
 	for _, p := range peers {
 		s := t.get(p)
+		t.updateGateway(s, node)
+		if s.gateway.IsValid() {
+			p.Address, p.Interface = s.gateway.WithZone(""), s.gateway.Zone()
+		} else if s.NoGateway != "" {
+			t.setState(s, Waiting, s.NoGateway)
+			s.Address = netip.Addr{}
+			continue
+		}
 		at, err := locate(p, node, s.at)
 		if i := slices.IndexFunc(out, func(o locatedPeer) bool { return o.at.address == at.address }); err == nil && i >= 0 {
 			err = fmt.Errorf("BGPPeer %s leads to the same router, %v: remove one of the two", out[i].Name, at.address)
@@ -93,6 +103,18 @@ func (t *sessions) locate(peers []Peer, node nodeNetwork) []locatedPeer {
 		out = append(out, locatedPeer{p, at})
 	}
 	return out
+}
+
+// updateGateway finds the default gateway, if that is the peer of a session. Called with the lock held.
+func (t *sessions) updateGateway(s *session, node nodeNetwork) {
+	gateway, missing := netip.Addr{}, ""
+	if s.peer.AddressFrom.DefaultGateway != "" {
+		gateway, missing = gatewayFor(s.peer, node, s.gateway)
+	}
+	if gateway != s.gateway || missing != s.NoGateway {
+		s.gateway, s.NoGateway = gateway, missing
+		t.notify()
+	}
 }
 
 func (t *sessions) setWaiting(peers []locatedPeer, why string) {
@@ -108,6 +130,9 @@ func (t *sessions) setLocation(p locatedPeer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.get(p.Peer)
+	if s.State == Established && s.Address != p.at.address { // GoBGP's event about the old address may come too late
+		t.setState(s, Idle, fmt.Sprintf("the peer's address has changed from %v to %v", s.Address, p.at.address))
+	}
 	s.Address, s.at = p.at.address, p.at
 	if s.State == Waiting {
 		t.setState(s, Idle, "")

@@ -100,7 +100,7 @@ func (s *Speaker) Set(peers []Peer, routes map[netip.Prefix][]Route) {
 	s.peers = slices.SortedFunc(slices.Values(peers), comparePeers)
 	var interfaces []string
 	for _, p := range s.peers {
-		if p.unnumbered() {
+		if p.Unnumbered() {
 			interfaces = append(interfaces, p.Interface)
 		}
 	}

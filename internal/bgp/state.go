@@ -36,6 +36,11 @@ type Session struct {
 	State   State
 	Since   time.Time // when the session was established, ended, or began to wait; attempts to connect do not change it
 
+	// OnNode reports whether the peer is a routing daemon on this node.
+	OnNode bool
+	// NoGateway is why the node has no default gateway, if that is the peer. The last gateway then remains the peer.
+	NoGateway string
+
 	// LastError is why there is no session, or why the last one ended, according to the kernel, the protocol or the
 	// router's NOTIFICATION message. It is kept when the session is established again.
 	LastError     string

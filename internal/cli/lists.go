@@ -138,6 +138,9 @@ func (a *app) peers() *cobra.Command {
 			return printList(a, all, func(p report.Session) string { return "bgppeer." + v1beta1.GroupVersion.Group + "/" + p.Peer },
 				func(w io.Writer) {
 					a.table(w, report.PeerTable(s.Now, all), "No BGP sessions found: check that a BGPPeer selects a node.")
+					if note := report.DaemonNote(all); note != "" {
+						fmt.Fprintf(w, "\n%s.\n", note)
+					}
 				})
 		})
 }

@@ -294,3 +294,28 @@ func TestMatchInterfaceFollowsShellPatterns(t *testing.T) {
 		}
 	}
 }
+
+func TestPeersThatANodeFindsForItself(t *testing.T) {
+	const rest = "peerASN: 64513, myASN: 64512}"
+	cfg, problems := configure(t,
+		"BGPPeer daemon oo {peerAddressFrom: {nodeAddress: IPv6}, "+rest,
+		"BGPPeer left oo {peerAddressFrom: {defaultGateway: IPv4}, sourceInterface: eth0, "+rest,
+		"BGPPeer right oo {peerAddressFrom: {defaultGateway: IPv4}, sourceInterface: eth1, "+rest,
+		"BGPPeer twice o {peerAddressFrom: {defaultGateway: IPv4}, sourceInterface: eth1, "+rest,
+		"BGPPeer wrong o {peerAddressFrom: {defaultGateway: IPv6}, sourceAddress: 192.0.2.11, "+rest)
+	if len(problems) != 2 || len(cfg.BGPPeers) != 3 {
+		t.Fatalf("problems %v, want that twice and wrong are rejected", problems)
+	}
+	four, six := netip.MustParseAddr("192.0.2.11"), netip.MustParseAddr("2001:db8:1::11")
+	peers, _ := cfg.PeersOn(config.Node{Name: "n", Addresses: []netip.Addr{four, six}})
+	if p := peers[0]; p.Address != six || !p.SourceAddress.IsLoopback() || !p.OnNode {
+		t.Errorf("the daemon of a dual-stack node is %+v", p)
+	}
+	if p := peers[1]; p.Unnumbered() || p.OnNode || fmt.Sprint(p.Families) != "[IPv4]" {
+		t.Errorf("its gateway is %+v", p)
+	}
+	peers, lacks := cfg.PeersOn(config.Node{Name: "n", Addresses: []netip.Addr{four}})
+	if len(peers) != 2 || len(lacks) != 1 || !strings.Contains(lacks[0].Message, "no IPv6 address") {
+		t.Errorf("a node without IPv6 has the peers %v and the problems %v", peers, lacks)
+	}
+}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -19,10 +20,12 @@ type BGPPeer struct {
 	UID  types.UID // "" if it is not an API object
 	Rank int       // by age, 0 is the oldest
 
-	// Address is the router's address. It is invalid for an unnumbered peer, which is found on Interface, and until PeersOn has
-	// read it from the Node's annotation AddressFrom.
+	// Address is the router's address. It is invalid for an unnumbered peer and for a default gateway, which package
+	// bgp finds, and until PeersOn has read it from the Node.
 	Address     netip.Addr
-	AddressFrom string
+	AddressFrom v1beta1.PeerAddressSource
+	// OnNode reports whether Address is a loopback address or one of the Node's internal ones. PeersOn sets it.
+	OnNode bool
 	// Interface is the node's interface to an unnumbered peer or to a link-local Address.
 	Interface string
 	Port      uint16
@@ -153,9 +156,9 @@ func (p BGPPeer) clash(newcomer BGPPeer) (field, what string) {
 	case p.Disabled || newcomer.Disabled:
 	case p.Address.IsValid() && p.Address == newcomer.Address && p.Interface == newcomer.Interface:
 		return "spec.peerAddress", fmt.Sprintf("BGPPeer %s also has the address %v", p.Name, p.Address)
-	case p.AddressFrom != "" && p.AddressFrom == newcomer.AddressFrom && !p.Address.IsValid() && !newcomer.Address.IsValid():
-		return "spec.peerAddressFrom", fmt.Sprintf("BGPPeer %s also takes its address from the annotation %s", p.Name, p.AddressFrom)
-	case p.unnumbered() && newcomer.unnumbered() && p.Interface == newcomer.Interface:
+	case p.origin() != "" && p.origin() == newcomer.origin() && !p.Address.IsValid() && !newcomer.Address.IsValid():
+		return "spec.peerAddressFrom", fmt.Sprintf("BGPPeer %s also takes its address from %s", p.Name, p.origin())
+	case p.Unnumbered() && newcomer.Unnumbered() && p.Interface == newcomer.Interface:
 		return "spec.interface", fmt.Sprintf("BGPPeer %s is also the peer on interface %s", p.Name, p.Interface)
 	case p.RouterID.IsValid() && newcomer.RouterID.IsValid() && p.RouterID != newcomer.RouterID:
 		return "spec.routerID", fmt.Sprintf("a node has one router ID, and BGPPeer %s gives it %v", p.Name, p.RouterID)
@@ -163,7 +166,33 @@ func (p BGPPeer) clash(newcomer BGPPeer) (field, what string) {
 	return "", ""
 }
 
-func (p BGPPeer) unnumbered() bool { return !p.Address.IsValid() && p.AddressFrom == "" }
+// Unnumbered reports whether the peer is the router on an interface, whatever its address is.
+func (p BGPPeer) Unnumbered() bool {
+	return !p.Address.IsValid() && p.AddressFrom == v1beta1.PeerAddressSource{}
+}
+
+// origin describes AddressFrom, or is empty without it. Peers with the same origin have the same address on a node.
+func (p BGPPeer) origin() string {
+	switch from := p.AddressFrom; {
+	case from.NodeAnnotation != "":
+		return "the annotation " + from.NodeAnnotation
+	case from.NodeAddress != "":
+		return fmt.Sprintf("the node's %s address", from.NodeAddress)
+	case from.DefaultGateway != "" && p.SourceInterface != "":
+		return fmt.Sprintf("the %s default route through %s", from.DefaultGateway, p.SourceInterface)
+	case from.DefaultGateway != "":
+		return fmt.Sprintf("the %s default route", from.DefaultGateway)
+	}
+	return ""
+}
+
+// addressFamily returns the IP family of the peer's address, or an empty one if that is not known yet.
+func (p BGPPeer) addressFamily() v1beta1.IPFamily {
+	if p.Address.IsValid() {
+		return v1beta1.FamilyOf(p.Address)
+	}
+	return cmp.Or(p.AddressFrom.NodeAddress, p.AddressFrom.DefaultGateway)
+}
 
 // peerAddress validates the router's address or interface.
 func (v *validator) peerAddress(s v1beta1.BGPPeerSpec, out *BGPPeer) {
@@ -180,8 +209,8 @@ func (v *validator) peerAddress(s v1beta1.BGPPeerSpec, out *BGPPeer) {
 		v.interfaceName("spec.interface", s.Interface)
 	}
 	if s.PeerAddressFrom != nil {
-		out.AddressFrom = s.PeerAddressFrom.NodeAnnotation
-		v.key("spec.peerAddressFrom.nodeAnnotation", out.AddressFrom)
+		out.AddressFrom = *s.PeerAddressFrom
+		v.peerAddressFrom(out.AddressFrom)
 	}
 	if s.PeerAddress == "" {
 		return
@@ -194,6 +223,27 @@ func (v *validator) peerAddress(s v1beta1.BGPPeerSpec, out *BGPPeer) {
 	out.Address = a
 	if linkLocal := a.Is6() && a.IsLinkLocalUnicast(); linkLocal != (s.Interface != "") {
 		v.refuse("spec.interface", ReasonConflictingFields, "interface goes with a peerAddress exactly when that is an IPv6 link-local one: add or remove it")
+	}
+}
+
+// peerAddressFrom validates where nodes find the peer's address.
+func (v *validator) peerAddressFrom(from v1beta1.PeerAddressSource) {
+	const field = "spec.peerAddressFrom"
+	ways := 0
+	if from.NodeAnnotation != "" {
+		ways++
+		v.key(field+".nodeAnnotation", from.NodeAnnotation)
+	}
+	if from.NodeAddress != "" {
+		ways++
+		v.ipFamily(field+".nodeAddress", from.NodeAddress)
+	}
+	if from.DefaultGateway != "" {
+		ways++
+		v.ipFamily(field+".defaultGateway", from.DefaultGateway)
+	}
+	if ways != 1 {
+		v.refuse(field, ReasonConflictingFields, "set one of nodeAnnotation, nodeAddress and defaultGateway")
 	}
 }
 
@@ -256,6 +306,9 @@ func (v *validator) source(s v1beta1.BGPPeerSpec, out *BGPPeer) {
 			v.refuse("spec.sourceAddress", ReasonInvalidValue, "must be an IP address of the node: %v", err)
 		} else if out.Address.IsValid() && a.Is4() != out.Address.Is4() {
 			v.refuse("spec.sourceAddress", ReasonConflictingFields, "sourceAddress and peerAddress must have the same IP family")
+		} else if family := out.addressFamily(); family != "" && family != v1beta1.FamilyOf(a) {
+			v.refuse("spec.sourceAddress", ReasonConflictingFields,
+				"sourceAddress and peerAddressFrom must have the same IP family")
 		}
 		out.SourceAddress = a
 	}
@@ -272,12 +325,16 @@ func (v *validator) source(s v1beta1.BGPPeerSpec, out *BGPPeer) {
 func (v *validator) families(in []v1beta1.IPFamily, out *BGPPeer) {
 	checkList(v, "spec.families", in, 2, "to mean the family of the peer's address")
 	for i, f := range in {
-		if f != v1beta1.IPv4 && f != v1beta1.IPv6 {
-			v.refuse(fmt.Sprintf("spec.families[%d]", i), ReasonInvalidValue, "%q: must be IPv4 or IPv6", f)
-		}
+		v.ipFamily(fmt.Sprintf("spec.families[%d]", i), f)
 	}
 	if len(in) > 0 {
 		out.Families = slices.Compact(slices.Sorted(slices.Values(in)))
+	}
+}
+
+func (v *validator) ipFamily(field string, f v1beta1.IPFamily) {
+	if f != v1beta1.IPv4 && f != v1beta1.IPv6 {
+		v.refuse(field, ReasonInvalidValue, "%q: must be IPv4 or IPv6", f)
 	}
 }
 

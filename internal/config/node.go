@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 
@@ -17,6 +18,7 @@ type Node struct {
 	Name        string
 	Labels      labels.Set
 	Annotations map[string]string
+	Addresses   []netip.Addr // the internal ones, in the Node's order
 
 	// Before are the current peers of the node by name. If the Node no longer has a value that a peer refers to, that peer does
 	// not change.
@@ -65,22 +67,20 @@ func NamesNode(reason string) bool {
 // on sets the fields that depend on the node. If the Node lacks a value, it returns an error, and the field that refers to the
 // value.
 func (p BGPPeer) on(n Node) (filled BGPPeer, field string, err error) {
-	if p.AddressFrom != "" {
-		field := "spec.peerAddressFrom"
-		value, err := value(n.Annotations, "annotation", p.AddressFrom)
-		if err != nil {
-			return p, field, err
-		}
-		if p.Address, err = parsePeerAddress(value); err != nil {
-			return p, field, fmt.Errorf("the annotation %s: %w", p.AddressFrom, err)
-		}
-		if p.Address.Is6() && p.Address.IsLinkLocalUnicast() {
-			return p, field, fmt.Errorf("the annotation %s: %v is link-local, which needs an interface: use a global address", p.AddressFrom, p.Address)
-		}
-		if p.SourceAddress.IsValid() && p.SourceAddress.Is4() != p.Address.Is4() {
-			return p, field, fmt.Errorf("the annotation %s: %v and the sourceAddress %v must have the same IP family", p.AddressFrom, p.Address, p.SourceAddress)
+	switch {
+	case p.AddressFrom.NodeAnnotation != "":
+		p.Address, err = p.annotatedAddress(n)
+	case p.AddressFrom.NodeAddress != "":
+		p.Address, err = n.address(p.AddressFrom.NodeAddress)
+		if !p.SourceAddress.IsValid() && p.SourceInterface == "" {
+			// FRR accepts no neighbor with the node's address. This one is also the same on all nodes.
+			p.SourceAddress = loopback[p.AddressFrom.NodeAddress]
 		}
 	}
+	if err != nil {
+		return p, "spec.peerAddressFrom", err
+	}
+	p.OnNode = p.Address.IsLoopback() || slices.Contains(n.Addresses, p.Address)
 	if p.MyASN == 0 {
 		field := "spec.myASNFrom"
 		from, what, key := labels.Set(n.Annotations), "annotation", p.MyASNFrom.NodeAnnotation
@@ -101,16 +101,47 @@ func (p BGPPeer) on(n Node) (filled BGPPeer, field string, err error) {
 		}
 	}
 	if p.Families == nil {
-		switch {
-		case p.unnumbered():
+		p.Families = []v1beta1.IPFamily{p.addressFamily()}
+		if p.Unnumbered() {
 			p.Families = []v1beta1.IPFamily{v1beta1.IPv4, v1beta1.IPv6}
-		case p.Address.Is4():
-			p.Families = []v1beta1.IPFamily{v1beta1.IPv4}
-		default:
-			p.Families = []v1beta1.IPFamily{v1beta1.IPv6}
 		}
 	}
 	return p, "", nil
+}
+
+var loopback = map[v1beta1.IPFamily]netip.Addr{
+	v1beta1.IPv4: netip.AddrFrom4([4]byte{127, 0, 0, 1}),
+	v1beta1.IPv6: netip.IPv6Loopback(),
+}
+
+// annotatedAddress returns the peer's address in the annotation of a Node.
+func (p BGPPeer) annotatedAddress(n Node) (netip.Addr, error) {
+	text, err := value(n.Annotations, "annotation", p.AddressFrom.NodeAnnotation)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	a, err := parsePeerAddress(text)
+	switch {
+	case err != nil:
+	case a.Is6() && a.IsLinkLocalUnicast():
+		err = fmt.Errorf("%v is link-local, which needs an interface: use a global address", a)
+	case p.SourceAddress.IsValid() && p.SourceAddress.Is4() != a.Is4():
+		err = fmt.Errorf("%v and the sourceAddress %v must have the same IP family", a, p.SourceAddress)
+	default:
+		return a, nil
+	}
+	return netip.Addr{}, fmt.Errorf("%s: %w", p.origin(), err)
+}
+
+// address returns the node's first internal address of a family.
+func (n Node) address(family v1beta1.IPFamily) (netip.Addr, error) {
+	for _, a := range n.Addresses {
+		if v1beta1.FamilyOf(a) == family {
+			return a, nil
+		}
+	}
+	return netip.Addr{}, fmt.Errorf("the Node has no %s address of type InternalIP: add one to the kubelet's "+
+		"--node-ip, change the family in nodeAddress, or exclude the node with nodeSelectors", family)
 }
 
 func value(from map[string]string, what, key string) (string, error) {

@@ -2,7 +2,8 @@
 // which interface is a port of a bridge or bond, which can announce addresses, and where a default route leads, so all
 // parts of Herald agree about that.
 //
-// [Named], [Uplinks] and [Gateway] ask the kernel at each call. A [Monitor] follows its events. These are its parts:
+// [Named], [Uplinks], [Gateway] and [Gateways] ask the kernel at each call. A [Monitor] follows its events. These are
+// its parts:
 //
 //	Addresses   the node's own addresses
 //	routes      subnets of interfaces that have only host addresses

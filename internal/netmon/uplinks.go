@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 )
 
 // defaultRoutes asks the kernel for the route to a reserved address, to which only a default route leads. Looking up one route is
@@ -27,6 +28,30 @@ func Gateway(index int, v4 bool) netip.Addr {
 	}
 	gw, _ := netip.AddrFromSlice(routes[0].Gw)
 	return gw.Unmap()
+}
+
+// Gateways returns the gateways of the default route of an IP version, sorted. These are several if the route has
+// several next hops. If through names an interface, only routes and next hops there count. A link-local IPv6 address
+// has its interface as zone. Gateways of the other IP version and those on links that are down are omitted.
+func Gateways(v4 bool, through string) (gateways []netip.Addr) {
+	for _, r := range defaultRoutes(v4, netlink.RouteGetOptions{FIBMatch: true, Oif: through}) {
+		for _, hop := range append(r.MultiPath, &netlink.NexthopInfo{LinkIndex: r.LinkIndex, Gw: r.Gw}) {
+			gateway, ok := netip.AddrFromSlice(hop.Gw)
+			if !ok || hop.Flags&(unix.RTNH_F_DEAD|unix.RTNH_F_LINKDOWN) != 0 {
+				continue
+			}
+			link, err := netlink.LinkByIndex(hop.LinkIndex)
+			if err != nil || through != "" && link.Attrs().Name != through {
+				continue
+			}
+			if gateway = gateway.Unmap(); gateway.IsLinkLocalUnicast() {
+				gateway = gateway.WithZone(link.Attrs().Name) // IPv4 addresses take none
+			}
+			gateways = append(gateways, gateway)
+		}
+	}
+	slices.SortFunc(gateways, netip.Addr.Compare)
+	return gateways
 }
 
 // Uplinks returns the names of the interfaces by which packets of an IP version leave for distant hosts, sorted. These are

@@ -54,6 +54,12 @@ func TestUplinksFollowTheDefaultRoute(t *testing.T) {
 			hops := []*netlink.NexthopInfo{{LinkIndex: wan.LinkIndex, Gw: wan.Gw}, {LinkIndex: lan.LinkIndex, Gw: lan.Gw}}
 			check(t, netlink.RouteAdd(&netlink.Route{Dst: wan.Dst, Priority: 100, MultiPath: hops}))
 			expect("two next hops", "[lan0 wan0]")
+			both := c.lanRouter + " " + c.wanRouter
+			for through, want := range map[string]string{"": both, "lan0": c.lanRouter, "wan0": c.wanRouter, "no0": ""} {
+				if got := fmt.Sprint(Gateways(v4, through)); got != "["+want+"]" {
+					t.Errorf("the gateways through %q are %s, want [%s]", through, got, want)
+				}
+			}
 		})
 	}
 }

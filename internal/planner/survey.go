@@ -95,7 +95,8 @@ func Survey(s Scene) []Outlook {
 	}
 	for name, n := range s.Nodes {
 		if _, alive := p.Members[name]; alive {
-			peers[name], _ = p.Config.PeersOn(config.Node{Name: name, Labels: n.Labels, Annotations: n.Annotations})
+			node := config.Node{Name: name, Labels: n.Labels, Annotations: n.Annotations, Addresses: n.Addresses}
+			peers[name], _ = p.Config.PeersOn(node)
 		}
 	}
 	out := make([]Outlook, 0, len(p.Holders))

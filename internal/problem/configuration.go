@@ -28,9 +28,10 @@ var Rejected = declareReasons(Problem{
 
 // The reasons that only speakers find, with a BGPPeer.
 const (
-	ReasonSecretNotFound = "SecretNotFound"
-	ReasonSecretInvalid  = "SecretInvalid"
-	ReasonBGPOff         = "BGPOff"
+	ReasonSecretNotFound   = "SecretNotFound"
+	ReasonSecretInvalid    = "SecretInvalid"
+	ReasonBGPOff           = "BGPOff"
+	ReasonNoDefaultGateway = "NoDefaultGateway"
 )
 
 // Unresolved are the reasons why a part of an object waits for something else. The rest is in force.
@@ -45,7 +46,8 @@ var Unresolved = declareReasons(Problem{
 		"the aggregate contains addresses outside the pool. Its addresses are announced individually", ""},
 	{config.ReasonDHCPUnsupported, "a BGPAdvertisement selects a pool with dhcp, and does not announce it", ""},
 	{config.ReasonNodeValueInvalid,
-		"a Node does not have the annotation or label for a BGPPeer, or its value is not an address or AS number", ""},
+		"a Node lacks the annotation, label or address for a BGPPeer, or the value is not an address or AS number", ""},
+	{ReasonNoDefaultGateway, "the peer of a BGPPeer is the default gateway, and a node has none of that family", ""},
 	{ReasonSecretNotFound, "the Secret with a BGPPeer's password is missing, or speakers may not read it", ""},
 	{ReasonSecretInvalid, "the Secret with a BGPPeer's password contains no valid password", ""},
 	{ReasonBGPOff, "the speakers run with --bgp=false, so no BGPPeer has a session", ""},

@@ -116,7 +116,9 @@ func (b *bgpPart) updatePeers() {
 		p.RouterID = netip.Addr{} // which is the node's, see below
 		there[p.Name] = p.BGPPeer
 	}
-	chosen, problems := b.state.Config.PeersOn(config.Node{Name: n.Name, Labels: n.Labels, Annotations: n.Annotations, Before: there})
+	chosen, problems := b.state.Config.PeersOn(config.Node{
+		Name: n.Name, Labels: n.Labels, Annotations: n.Annotations, Addresses: n.Addresses, Before: there,
+	})
 	b.waiting = nil
 	for _, problem := range problems {
 		b.suspend(suspended, problem.Name, problem.Reason, problem.Text())

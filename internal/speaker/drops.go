@@ -183,8 +183,7 @@ func missingRoutes(node string, four, six routing) string {
 // a BGP session with a router there.
 func (k *kernelPart) bringsClients(i layer2.Interface) bool {
 	for _, s := range k.published.sessions {
-		onLink := s.Address.Zone() == i.Name || slices.ContainsFunc(i.Subnets, func(p netip.Prefix) bool { return p.Contains(s.Address) })
-		if onLink && slices.Contains(s.Families, v1beta1.IPv4) {
+		if peerOnLink(s, i) && slices.Contains(s.Families, v1beta1.IPv4) {
 			return true
 		}
 	}

@@ -34,7 +34,7 @@ func (s *silentBGP) Set(peers []bgp.Peer, _ map[netip.Prefix][]bgp.Route) {
 	s.sessions = nil
 	for _, p := range peers {
 		s.sessions = append(s.sessions, bgp.Session{Peer: p.Name, Address: p.Address, State: bgp.Disabled, Since: s.since, Families: p.Families,
-			LastError: "not attempted: the speaker runs with --observe"})
+			OnNode: p.OnNode, LastError: "not attempted: the speaker runs with --observe"})
 	}
 }
 

@@ -1,6 +1,7 @@
 package speaker
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -31,8 +32,10 @@ func (p *pingPart) update(c *changes) time.Time {
 		interfaces = append(interfaces, i.Name)
 	}
 	for _, peer := range p.published.peers {
-		if peer.Interface != "" && !slices.Contains(interfaces, peer.Interface) { // a link to a router may have no subnet
-			interfaces = append(interfaces, peer.Interface)
+		// A link to a router may have no subnet. Only the session knows that of a default gateway.
+		name := cmp.Or(peer.Interface, p.published.sessions[peer.Name].Address.Zone())
+		if name != "" && !slices.Contains(interfaces, name) {
+			interfaces = append(interfaces, name)
 		}
 	}
 	if down := p.state.Members[p.node].Health.ServicePathDown; c.moved || down != p.down || !slices.Equal(interfaces, p.interfaces) {

@@ -116,7 +116,8 @@ func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.At
 	}
 	for _, own := range r.published.links.interfaces {
 		for _, session := range r.published.sessions {
-			onLink := session.Address.Is4() == addr.Is4() && subnetWith(own, session.Address).IsValid()
+			// A daemon on this node is no router for clients, and the node does not answer its own ARP requests.
+			onLink := !session.OnNode && session.Address.Is4() == addr.Is4() && subnetWith(own, session.Address).IsValid()
 			if onLink && own.Address(addr.Is4()).IsValid() {
 				w = way{attemptOn(own, addr), routed, r.mayWitness(addr)}
 				w.Router, w.Subnet = session.Address, subnetWith(own, session.Address)

@@ -79,6 +79,11 @@ func (s *shared) announcesOn(i network.Interface) bool {
 
 // routerOn reports whether this node has a BGP peer on the link of an interface.
 func (s *shared) routerOn(i network.Interface) bool {
+	for _, session := range s.published.sessions { // with peerAddressFrom, the configuration has no address
+		if peerOnLink(session, i) {
+			return true
+		}
+	}
 	n, known := s.state.Nodes[s.node]
 	return known && slices.ContainsFunc(s.state.Config.BGPPeers, func(p config.BGPPeer) bool {
 		onLink := p.Interface == i.Name || slices.ContainsFunc(i.Subnets, func(s netip.Prefix) bool { return s.Contains(p.Address) })

@@ -13,6 +13,7 @@ import (
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kube"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/problem"
 )
 
@@ -31,6 +32,12 @@ func (b *bgpPart) established() map[string]bgp.Session {
 		}
 	}
 	return out
+}
+
+// peerOnLink reports whether the peer of a session is a router on the link of an interface. A daemon on this node is
+// not: only the daemon knows where its routers are.
+func peerOnLink(s bgp.Session, i network.Interface) bool {
+	return !s.OnNode && (s.Address.Zone() == i.Name || subnetWith(i, s.Address).IsValid())
 }
 
 // addHealth reports whether this node has BGP peers, but no session.
@@ -90,7 +97,10 @@ func (b *bgpPart) status() (out []v1beta1.BGPSession) {
 	for _, s := range b.sessions {
 		one := v1beta1.BGPSession{
 			Peer: s.Peer, State: string(s.State), Since: second(s.Since), LastError: cut(s.LastError), Families: s.Families,
-			PrefixesSent: int32(s.Sent), PrefixLimit: int32(s.PrefixLimit),
+			PrefixesSent: int32(s.Sent), PrefixLimit: int32(s.PrefixLimit), OnNode: s.OnNode,
+		}
+		if s.NoGateway != "" {
+			one.Reason, one.LastError = problem.ReasonNoDefaultGateway, s.NoGateway
 		}
 		if s.State != bgp.Established && s.State != bgp.Waiting && s.State != bgp.Disabled {
 			one.State = string(bgp.Idle) // the states of an attempt to connect change each second

@@ -451,6 +451,21 @@
   spec: {peerAddressFrom: {nodeAnnotation: 'a b'}, myASN: 64512, peerASN: 64513}
   schema: "must be the key of a label or annotation"
   config: "must be the key of a label or annotation"
+- name: "no source of the peer's address"
+  kind: BGPPeer
+  spec: {peerAddressFrom: {}, myASN: 64512, peerASN: 64513}
+  schema: "set one of nodeAnnotation, nodeAddress and defaultGateway"
+  config: "set one of nodeAnnotation, nodeAddress and defaultGateway"
+- name: "the node and its gateway"
+  kind: BGPPeer
+  spec: {peerAddressFrom: {nodeAddress: IPv4, defaultGateway: IPv4}, myASN: 64512, peerASN: 64513}
+  schema: "set one of nodeAnnotation, nodeAddress and defaultGateway"
+  config: "set one of nodeAnnotation, nodeAddress and defaultGateway"
+- name: "a gateway of no IP family"
+  kind: BGPPeer
+  spec: {peerAddressFrom: {defaultGateway: both}, myASN: 64512, peerASN: 64513}
+  schema: "Unsupported value"
+  config: "must be IPv4 or IPv6"
 - name: "no ASN of the peer"
   kind: BGPPeer
   spec: {peerAddress: 192.0.2.1, myASN: 1}

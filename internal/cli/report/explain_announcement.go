@@ -114,6 +114,7 @@ func (e *explainer) routers(o planner.Outlook) {
 		return
 	}
 	up, observed, down := 0, 0, 0
+	var sessions []Session
 	for _, r := range o.Routes {
 		if len(r.Peers) == 0 {
 			step.Evidence = append(step.Evidence, r.Node+": no BGPPeer selects it")
@@ -122,6 +123,7 @@ func (e *explainer) routers(o planner.Outlook) {
 			if p.Node != r.Node || !slices.Contains(r.Peers, p.Peer) {
 				continue
 			}
+			sessions = append(sessions, p)
 			line := fmt.Sprintf("%s: session with %s (%s) has been %s for %s", r.Node, p.Peer, p.Address, p.State, Age(e.Now, p.Since.Time))
 			switch {
 			case p.Up():
@@ -141,6 +143,9 @@ func (e *explainer) routers(o planner.Outlook) {
 		}
 	}
 	step.Text = fmt.Sprintf("%d nodes can announce it by BGP, over %s", len(o.Routes), Count(up, "established session"))
+	if note := DaemonNote(sessions); note != "" {
+		step.Text += ". " + note
+	}
 	advice := ""
 	switch {
 	case len(o.Routes) == 0:

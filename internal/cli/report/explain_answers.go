@@ -82,7 +82,8 @@ func subnetsWithRouters(s v1beta1.SpeakerStatus) (out []netip.Prefix) {
 		subnets := reports.Subnets(i)
 		isOnLink := func(session v1beta1.BGPSession) bool {
 			router, _ := netip.ParseAddr(session.Address) // no subnet contains the zero Addr
-			return slices.ContainsFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(router) })
+			hasRouter := func(subnet netip.Prefix) bool { return subnet.Contains(router) }
+			return !session.OnNode && slices.ContainsFunc(subnets, hasRouter)
 		}
 		if slices.ContainsFunc(s.Sessions, isOnLink) {
 			out = append(out, subnets...)

@@ -56,6 +56,15 @@ func Peers(s *Snapshot) []Session {
 	return out
 }
 
+// DaemonNote says what an established session with a routing daemon on the node does not prove; "" if there is none.
+func DaemonNote(all []Session) string {
+	if !slices.ContainsFunc(all, func(s Session) bool { return s.OnNode && s.Up() }) {
+		return ""
+	}
+	return "Herald does not see whether a routing daemon on the node passes its routes on. If routers lack them: " +
+		"FRR needs 'bgp allow-martian-nexthop', 'ip nht resolve-via-default' and the same for ipv6"
+}
+
 func PeerTable(now time.Time, all []Session) Table {
 	t := Table{Head: []string{"PEER", "NODE", "ADDRESS", "STATE", "AGE", "BFD", "FAMILIES", "SENT", "LAST ERROR", "SINCE"}, Wide: 1}
 	for _, p := range all {

@@ -263,6 +263,9 @@ func routersOf(sessions []report.Session, known bool) (out []router) {
 		}
 		r := &out[len(out)-1]
 		r.Sessions = append(r.Sessions, s)
+		if s.Address != r.Address {
+			r.Address = "address by node"
+		}
 		if s.Up() {
 			r.Established++
 		} else if len(r.Down) < shownSessions {
