@@ -529,14 +529,17 @@ func TestTheLoop(t *testing.T) {
 		w.announces("without that node", "")
 		w.tells("without that node", "shop Warning AddressWithdrawn: 192.0.2.100 is no longer announced from node n2, and no other node can announce it: node not responding (NotAlive)")
 	})
-	run("nobody misses an address that another one has replaced", func(t *testing.T, w *world) {
+	run("each address of a Service is missed", func(t *testing.T, w *world) {
 		w.serve("shop", anywhere("192.0.2.101", "192.0.2.100"))
 		w.ring.become(nil)
 		w.announces("both", "192.0.2.100 192.0.2.101")
 		w.tells("both", "shop Normal AddressAnnounced: 192.0.2.100 is announced from node n1", "shop Normal AddressAnnounced: 192.0.2.101 is announced from node n1")
 		w.serve("shop", clustertest.Holds(cluster.Backends{}, "192.0.2.101", "192.0.2.100"))
 		w.announces("without endpoints", "")
-		w.tells("without endpoints", "shop Warning AddressWithdrawn: 192.0.2.101 is no longer announced from node n1, and no other node can announce it: no ready endpoint for this node (NoEndpoint)")
+		const withdrawn = " is no longer announced from node n1, and no other node can announce it: " +
+			"no ready endpoint for this node (NoEndpoint)"
+		w.tells("without endpoints",
+			"shop Warning AddressWithdrawn: 192.0.2.100"+withdrawn, "shop Warning AddressWithdrawn: 192.0.2.101"+withdrawn)
 	})
 	run("each change of owner is recorded once, by the new owner", func(t *testing.T, w *world) {
 		w.serve("shop", anywhere("192.0.2.100"))
