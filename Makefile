@@ -80,7 +80,7 @@ test: ## test the code, and speakers on hosts (root, or many tests are skipped)
 .PHONY: check
 check: build images-host ## run what CI runs beside `make test`: lint race fuzz e2e histories situations (root)
 	@bin/lab tools --network flannel # no test measures anything while these are built
-	@.ci/test lint race fuzz e2e-demo e2e-light e2e-timers e2e-dhcp e2e-routing e2e-containers histories-fixed situations-serial situations-parallel
+	@.ci/test lint race fuzz e2e-demo e2e-light e2e-timers e2e-dhcp e2e-routing e2e-nodes e2e-containers histories-fixed situations-serial situations-parallel
 
 # gotestsum runs `go test`: it says each package or test when it is done, and what failed once more at the end.
 GOTEST := $(GO) tool gotestsum --hide-summary=skipped --format-hide-empty-pkg
@@ -168,7 +168,7 @@ vulnerabilities: ## look for known vulnerabilities in what the programs call (as
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(GOVULNCHECK_FLAGS) ./controller ./speaker ./heraldctl
 
 # What needs a cluster, or hosts of its own.
-CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/networks|/kubeadm|/histories|/dhcp|/routing)?
+CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/networks|/kubeadm|/histories|/dhcp|/routing|/nodes)?
 # What needs programs or libraries that are built or installed for it alone: helm, promtool, Chromium, Kubernetes' validation, images.
 TOOLS = charts|config/crd|config/monitoring|e2etest/browser|internal/tools/oci/mk(images|release)
 UNIT = $$($(GO) list ./... | grep -v -x -E 'heraldlb.io/herald/($(CLUSTER))')
@@ -208,7 +208,7 @@ networks: ## test speakers on hosts with two networks, without a cluster, during
 
 .PHONY: e2e
 e2e: build images-host ## run end-to-end tests on a real cluster on this machine, and the demo (root)
-	@$(MAKE) --no-print-directory -k e2e-demo e2e-light e2e-timers e2e-dhcp e2e-routing e2e-containers
+	@$(MAKE) --no-print-directory -k e2e-demo e2e-light e2e-timers e2e-dhcp e2e-routing e2e-nodes e2e-containers
 
 .PHONY: e2e-demo
 e2e-demo:
@@ -223,8 +223,8 @@ e2e-light e2e-timers e2e-containers: e2e-%:
 		-light -nodes 9 -run '^TestSteeringInALargerCluster$$')
 
 # Each test has a light lab of its own, and mostly waits.
-.PHONY: e2e-dhcp e2e-routing
-e2e-dhcp e2e-routing: e2e-%:
+.PHONY: e2e-dhcp e2e-routing e2e-nodes
+e2e-dhcp e2e-routing e2e-nodes: e2e-%:
 	$(GOTEST) --format testname -- -vet=off -count=1 -timeout 15m -parallel 2 ./e2etest/$*
 
 # Flags of the test, such as -seeds 1-40 or -new-seeds 30m.

@@ -1640,7 +1640,7 @@ spec:
                   addresses of the pool. Each entry is a CIDR prefix (192.0.2.0/24, 2001:db8::/64), an inclusive range
                   (192.0.2.10-192.0.2.20) or an address. A pool can contain IPv4 and IPv6 entries. All addresses of a prefix are used, including
                   the first and the last. An IPv6 entry whose first 64 bits are zero (::1:0/112) contains only the host part of addresses: their
-                  prefix is that of the nodes, and when it changes, Services get new addresses. Required without dhcp.
+                  prefix is that of the nodes, and when it changes, Services get new addresses. Required without dhcp or nodes.
                 items:
                   maxLength: 96
                   minLength: 2
@@ -1800,6 +1800,91 @@ spec:
                 maximum: 2147483647
                 minimum: 1
                 type: integer
+              nodes:
+                description: |-
+                  nodes makes Services use the addresses that nodes already have, each Service with ports of its own. Nothing is
+                  announced, so no address moves when a node fails.
+                properties:
+                  addressType:
+                    description: |-
+                      addressType is "ExternalIP" or "InternalIP": the type of the addresses in the status of the Nodes. If omitted, a
+                      node's ExternalIP is used if it has one of the IP family, and else its InternalIP.
+                    enum:
+                    - ExternalIP
+                    - InternalIP
+                    type: string
+                  ports:
+                    description: |-
+                      ports that Services may have, for all protocols: numbers ("443") or inclusive ranges ("8000-8999"). A Service takes
+                      its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
+                    items:
+                      maxLength: 11
+                      minLength: 1
+                      pattern: ^[1-9][0-9]*(-[1-9][0-9]*)?$
+                      type: string
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  selectors:
+                    description: selectors select the nodes by their labels. A node
+                      must match one of them. If omitted, all nodes are selected.
+                    items:
+                      description: |-
+                        A label selector is a label query over a set of resources. The result of matchLabels and
+                        matchExpressions are ANDed. An empty label selector matches all objects. A null
+                        label selector matches no objects.
+                      properties:
+                        matchExpressions:
+                          description: matchExpressions is a list of label selector
+                            requirements. The requirements are ANDed.
+                          items:
+                            description: |-
+                              A label selector requirement is a selector that contains values, a key, and an operator that
+                              relates the key and values.
+                            properties:
+                              key:
+                                description: key is the label key that the selector
+                                  applies to.
+                                type: string
+                              operator:
+                                description: |-
+                                  operator represents a key's relationship to a set of values.
+                                  Valid operators are In, NotIn, Exists and DoesNotExist.
+                                type: string
+                              values:
+                                description: |-
+                                  values is an array of string values. If the operator is In or NotIn,
+                                  the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                  the values array must be empty. This array is replaced during a strategic
+                                  merge patch.
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                            required:
+                            - key
+                            - operator
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        matchLabels:
+                          additionalProperties:
+                            type: string
+                          description: |-
+                            matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                            map is equivalent to an element of matchExpressions, whose key field is "key", the
+                            operator is "In", and the values array contains only "value". The requirements are ANDed.
+                          type: object
+                      type: object
+                      x-kubernetes-map-type: atomic
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - ports
+                type: object
               prefixWithin:
                 description: |-
                   prefixWithin selects the prefix for host parts (see addresses) if the nodes have several: it must be within this one, for
@@ -1950,8 +2035,13 @@ spec:
                 type: object
             type: object
             x-kubernetes-validations:
-            - message: 'the pool has no addresses: set addresses or dhcp'
-              rule: has(self.addresses) || has(self.dhcp)
+            - message: 'the pool has no addresses: set addresses, dhcp or nodes'
+              rule: has(self.addresses) || has(self.dhcp) || has(self.nodes)
+            - message: 'with nodes, all Services use the same addresses: remove addresses,
+                dhcp, exclude, prefixWithin, avoidBuggyIPs, namespaceQuota and egress'
+              rule: '!has(self.nodes) || !has(self.addresses) && !has(self.dhcp) &&
+                !has(self.exclude) && !has(self.prefixWithin) && !has(self.namespaceQuota)
+                && !has(self.egress) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)'
             - message: 'with dhcp, the server chooses the addresses: remove addresses,
                 exclude, prefixWithin and avoidBuggyIPs'
               rule: '!has(self.dhcp) || !has(self.addresses) && !has(self.exclude)

@@ -27,7 +27,8 @@ type IPAddressPool struct {
 
 // IPAddressPoolSpec is the desired state of a pool.
 //
-// +kubebuilder:validation:XValidation:rule=`has(self.addresses) || has(self.dhcp)`,message="the pool has no addresses: set addresses or dhcp"
+// +kubebuilder:validation:XValidation:rule=`has(self.addresses) || has(self.dhcp) || has(self.nodes)`,message="the pool has no addresses: set addresses, dhcp or nodes"
+// +kubebuilder:validation:XValidation:rule=`!has(self.nodes) || !has(self.addresses) && !has(self.dhcp) && !has(self.exclude) && !has(self.prefixWithin) && !has(self.namespaceQuota) && !has(self.egress) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)`,message="with nodes, all Services use the same addresses: remove addresses, dhcp, exclude, prefixWithin, avoidBuggyIPs, namespaceQuota and egress"
 // +kubebuilder:validation:XValidation:rule=`!has(self.dhcp) || !has(self.addresses) && !has(self.exclude) && !has(self.prefixWithin) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)`,message="with dhcp, the server chooses the addresses: remove addresses, exclude, prefixWithin and avoidBuggyIPs"
 type IPAddressPoolSpec struct {
 	// CEL does not compare addresses. The rules below compare the octets of IPv4 ranges as numbers: all four for the order, and
@@ -37,7 +38,7 @@ type IPAddressPoolSpec struct {
 	// addresses of the pool. Each entry is a CIDR prefix (192.0.2.0/24, 2001:db8::/64), an inclusive range
 	// (192.0.2.10-192.0.2.20) or an address. A pool can contain IPv4 and IPv6 entries. All addresses of a prefix are used, including
 	// the first and the last. An IPv6 entry whose first 64 bits are zero (::1:0/112) contains only the host part of addresses: their
-	// prefix is that of the nodes, and when it changes, Services get new addresses. Required without dhcp.
+	// prefix is that of the nodes, and when it changes, Services get new addresses. Required without dhcp or nodes.
 	//
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=1024
@@ -57,6 +58,12 @@ type IPAddressPoolSpec struct {
 	//
 	// +optional
 	DHCP *PoolDHCP `json:"dhcp,omitempty"`
+
+	// nodes makes Services use the addresses that nodes already have, each Service with ports of its own. Nothing is
+	// announced, so no address moves when a node fails.
+	//
+	// +optional
+	Nodes *PoolNodes `json:"nodes,omitempty"`
 
 	// exclude lists addresses that the pool never assigns, such as those of routers and other hosts, in the same format
 	// as addresses. A Service that already has an excluded address keeps it.
@@ -117,6 +124,35 @@ type IPAddressPoolSpec struct {
 	//
 	// +optional
 	Egress *PoolEgress `json:"egress,omitempty"`
+}
+
+// PoolNodes selects the nodes whose addresses Services use, and the ports that they may have.
+type PoolNodes struct {
+	// ports that Services may have, for all protocols: numbers ("443") or inclusive ranges ("8000-8999"). A Service takes
+	// its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
+	//
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=11
+	// +kubebuilder:validation:items:Pattern=`^[1-9][0-9]*(-[1-9][0-9]*)?$`
+	// +listType=atomic
+	Ports []string `json:"ports"`
+
+	// selectors select the nodes by their labels. A node must match one of them. If omitted, all nodes are selected.
+	//
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=64
+	// +listType=atomic
+	// +optional
+	Selectors []metav1.LabelSelector `json:"selectors,omitempty"`
+
+	// addressType is "ExternalIP" or "InternalIP": the type of the addresses in the status of the Nodes. If omitted, a
+	// node's ExternalIP is used if it has one of the IP family, and else its InternalIP.
+	//
+	// +kubebuilder:validation:Enum=ExternalIP;InternalIP
+	// +optional
+	AddressType string `json:"addressType,omitempty"`
 }
 
 // PoolEgress is how pods use the addresses of their Services for connections out of the cluster.

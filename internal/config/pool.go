@@ -45,6 +45,8 @@ type Pool struct {
 
 	// DHCP is nil unless a DHCP server supplies the addresses. Then Addresses is empty.
 	DHCP *DHCP
+	// Nodes is nil unless Services use the addresses of nodes. Then Addresses is empty.
+	Nodes *PoolNodes
 
 	AutoAssign     bool
 	AvoidBuggyIPs  bool
@@ -108,9 +110,12 @@ func (b *builder) pool(p *v1beta1.IPAddressPool) {
 		Renumber:      p.Annotations[AnnotationRenumber] == "true",
 		labels:        p.Labels,
 	}
-	if p.Spec.DHCP != nil {
+	switch {
+	case p.Spec.Nodes != nil:
+		v.poolNodes(p.Spec, &out)
+	case p.Spec.DHCP != nil:
 		b.dhcp(v, p, &out)
-	} else {
+	default:
 		b.addresses(v, p, &out)
 	}
 	if q := p.Spec.NamespaceQuota; q != nil {
@@ -138,7 +143,7 @@ func (b *builder) pool(p *v1beta1.IPAddressPool) {
 func (b *builder) addresses(v *validator, p *v1beta1.IPAddressPool, out *Pool) {
 	if len(p.Spec.Addresses) == 0 {
 		v.refuse("spec.addresses", ReasonInvalidAddresses,
-			"the pool has no addresses: add at least one prefix or range, or use spec.dhcp")
+			"the pool has no addresses: add at least one prefix or range, or use spec.dhcp or spec.nodes")
 	}
 	v.limit("spec.addresses", len(p.Spec.Addresses), maxEntries, "entries")
 	var excluded netipx.IPSetBuilder

@@ -23,6 +23,7 @@ func (b *state) updateNode(n *corev1.Node) {
 		texts = append(texts, a.Address) // including host names, which setUser ignores
 	}
 	b.setUser(ipam.User{ID: "node/" + n.Name, Name: "Node " + n.Name}, texts)
+	b.nodePools.setNode(n)
 	b.updateServiceLB(n)
 	b.allocateWaiting()
 }

@@ -148,7 +148,7 @@ func differ(x, y *metav1.Condition) bool {
 // nextReported returns the conditions that a Service should have according to the speakers, or nil if it has them or must wait.
 func (c *Controller) nextReported(key types.NamespacedName, now time.Time) (e *serviceState, next *reported) {
 	e = c.state.services[key]
-	if e == nil || e.leaving || len(e.leases) == 0 {
+	if e == nil || e.leaving || len(e.leases) == 0 || e.nodePool != "" {
 		return e, nil
 	}
 	announcements, attempts := c.speakers.reports(key)

@@ -26,6 +26,8 @@ const (
 	reasonNotAccepted        = "NotAccepted"
 )
 
+const poolDraining = "The pool is draining: it assigns no new addresses"
+
 // statusOf returns the desired status of a configuration object. counts and reserved, the addresses that others use,
 // are for pools.
 func statusOf(kind string, problems []config.Problem, counts []ipam.Count, reserved []ipam.Reserved) v1beta1.IPAddressPoolStatus {
@@ -160,7 +162,7 @@ func available(accepted metav1.ConditionStatus, counts []ipam.Count) metav1.Cond
 		case n.Free():
 			c.Status = metav1.ConditionTrue
 		case n.Draining:
-			c.Reason, c.Message = string(ipam.PoolDraining), "The pool is draining: it assigns no new addresses"
+			c.Reason, c.Message = string(ipam.PoolDraining), poolDraining
 			return c
 		case n.AwaitsPrefix && n.Total.Sign() == 0:
 			exhausted, reason = append(exhausted, ipam.NoPrefix), ipam.PrefixUnknown

@@ -212,7 +212,7 @@ func (c *Controller) addHandlers() (stop func(), err error) {
 		handlers[c.speakers.slices] = c.sliceHandler()
 		handlers[c.speakers.summaries] = cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, obj any) { c.summarize(obj) }, DeleteFunc: c.summarize}
 		handlers[c.speakers.speakers] = c.handler(func(types.NamespacedName) {
-			c.speakers.updateStates()
+			c.updateSpeakers()
 			c.reviewSoon()
 		})
 	}
@@ -238,7 +238,7 @@ func (c *Controller) handler(update func(types.NamespacedName)) cache.ResourceEv
 	})
 }
 
-// nodeHandler handles Nodes whose addresses, readiness or arguments of k3s change.
+// nodeHandler handles Nodes whose summary, addresses or arguments of k3s change.
 func (c *Controller) nodeHandler() cache.ResourceEventHandler {
 	handler := c.handler(c.updateNode)
 	changed := handler.AddFunc
@@ -248,10 +248,12 @@ func (c *Controller) nodeHandler() cache.ResourceEventHandler {
 	}
 	handler.UpdateFunc = func(before, after any) {
 		was, is := before.(*corev1.Node), after.(*corev1.Node)
-		if !reflect.DeepEqual(cluster.Summarize(was), cluster.Summarize(is)) { // kubelets update their Nodes every five minutes without a change
+		// Kubelets update their Nodes every five minutes without a change.
+		differs := !reflect.DeepEqual(cluster.Summarize(was), cluster.Summarize(is))
+		if differs {
 			c.summarize(after)
 		}
-		if nodeReady(before) != nodeReady(after) || !slices.Equal(was.Status.Addresses, is.Status.Addresses) ||
+		if differs || !slices.Equal(was.Status.Addresses, is.Status.Addresses) ||
 			was.Annotations[service.AnnotationK3sArguments] != is.Annotations[service.AnnotationK3sArguments] {
 			changed(after)
 		}
@@ -309,6 +311,9 @@ func (c *Controller) startAssigning() int {
 func (c *Controller) readCaches() {
 	for _, obj := range c.nodes.GetStore().List() {
 		c.state.updateNode(obj.(*corev1.Node))
+	}
+	if c.speakers != nil {
+		c.state.nodePools.setDead(deadNodes(c.speakers.all()))
 	}
 	c.updateSubnets()
 	c.state.updateAPIServers(c.apiServers)

@@ -63,7 +63,7 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 		}
 	}
 	if !want.OthersIngress {
-		for _, h := range service.HeldBy(e.svc) {
+		for _, h := range allShown(e.svc) {
 			if !explained[h.Addr] && !slices.Contains(want.Addresses, h.Addr) {
 				all = append(all, event{false, eventAddressReleased, released(e.svc, h.Addr, want.Addresses), []netip.Addr{h.Addr}, ""})
 			}
@@ -115,6 +115,9 @@ func neverAnnounced(c, had *metav1.Condition) bool {
 
 // released returns the reason why a Service loses addr while it is to have the addresses now.
 func released(svc *corev1.Service, addr netip.Addr, now []netip.Addr) string {
+	if slices.ContainsFunc(service.OnNodes(svc), func(h service.Held) bool { return h.Addr == addr }) {
+		return fmt.Sprintf("%v is removed: its node no longer serves the Service", addr)
+	}
 	for _, other := range now {
 		isNew := !shows(svc, other) || config.HostPart(other) == config.HostPart(addr) && addr.Is6()
 		if isNew && service.FamilyOf(other) == service.FamilyOf(addr) {
@@ -130,6 +133,9 @@ func condition(e *serviceState) *metav1.Condition {
 	c.Status, c.Reason = verdict(e)
 	allocated := c.Status == metav1.ConditionTrue
 	c.Message = service.AllocationMessage(allocated, heldOf(e.leases), e.refusal, service.Ignored(e.svc))
+	if e.nodePool != "" {
+		c.Message = service.OnNodesMessage(heldOf(e.leases), e.refusal, service.Ignored(e.svc))
+	}
 	return c
 }
 

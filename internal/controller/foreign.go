@@ -86,7 +86,7 @@ func (b *state) updateServiceLB(n *corev1.Node) {
 // controller that still runs cleans up without the finalizer, too.
 func (b *state) mustFinalize(svc *corev1.Service) bool {
 	return svc.DeletionTimestamp != nil && slices.Contains(svc.Finalizers, service.CleanupFinalizer) && service.OfClass(svc, b.class) &&
-		(len(service.GivenTo(svc)) > 0 || b.abandoned(svc))
+		(showsOurs(svc) || b.abandoned(svc))
 }
 
 // foreignRequest returns a request that only holds the addresses that Herald did not assign.
@@ -109,7 +109,7 @@ func (b *state) replaceWithForeign(e *serviceState, theirs service.Held) {
 
 // wasServed reports whether Herald has assigned addresses to a Service, even if another client has replaced them since.
 func wasServed(svc *corev1.Service) bool {
-	return len(service.Given(svc)) > 0 || service.AllocationOf(svc).Replaced
+	return len(service.Given(svc))+len(service.OnNodes(svc)) > 0 || service.AllocationOf(svc).Replaced
 }
 
 // servedByOther returns the refusal for a Service whose addresses another client wrote.

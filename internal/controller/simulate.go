@@ -42,9 +42,12 @@ func NewSurvey(class string, cfg *config.Config, r config.Resources, cluster Clu
 		}
 	}
 	var subnets []netip.Prefix
+	var speakers []*v1beta1.Speaker
 	for i := range cluster.Speakers {
 		subnets = append(subnets, subnetsOf(&cluster.Speakers[i])...)
+		speakers = append(speakers, &cluster.Speakers[i])
 	}
+	b.nodePools.setDead(deadNodes(speakers))
 	b.updateSubnets(subnets)
 	b.updateAPIServers(cluster.APIServers)
 	all := make([]*corev1.Service, len(cluster.Services))
@@ -90,10 +93,16 @@ func (s Survey) Holding(key types.NamespacedName) ([]ipam.Lease, *service.Refusa
 	return e.leases, e.refusal
 }
 
+// OnNodes reports whether the addresses of Holding are those of nodes, which nothing announces.
+func (s Survey) OnNodes(key types.NamespacedName) bool {
+	e := s.state.services[key]
+	return e != nil && e.nodePool != ""
+}
+
 // Considered returns what each pool could assign to a Service.
 func (s Survey) Considered(key types.NamespacedName) []ipam.Considered {
 	e := s.state.services[key]
-	if e == nil {
+	if e == nil || s.state.nodePools.services[key] { // then the refusal says everything
 		return nil
 	}
 	return s.state.alloc.Consider(e.req)

@@ -40,9 +40,10 @@ type speakers struct {
 
 	unsettledDelay time.Duration // unsettledDelay, shorter in tests
 
-	queue  *queue
-	states map[string]reports.State // of the speakers by node; nil until updateStates
-	due    fifo                     // Services to check
+	queue       *queue
+	states      map[string]reports.State // of the speakers by node; nil until updateStates
+	unreachable map[string][]string      // see reports.Speakers
+	due         fifo                     // Services to check
 	// Services to write. Those whose status changes or is new come before those where only the message changes.
 	urgent, other fifo
 }
@@ -286,10 +287,11 @@ func (s *speakers) updateStates() {
 		return
 	}
 	before := s.states
-	s.states = reports.SpeakersOf(s.all(), func(name string) bool {
+	now := reports.SpeakersOf(s.all(), func(name string) bool {
 		node, _, _ := s.nodes.GetStore().GetByKey(name)
 		return nodeReady(node)
-	}).States
+	})
+	s.states, s.unreachable = now.States, now.Unreachable
 	if before == nil {
 		return // every Service is checked when a controller starts
 	}

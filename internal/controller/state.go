@@ -38,7 +38,8 @@ type state struct {
 	// replaced are the Services whose addresses another client has just replaced. recordReplaced clears it.
 	replaced []*serviceState
 	// leases are those of the pools with DHCP, by pool.
-	leases map[string]*leaseTable
+	leases    map[string]*leaseTable
+	nodePools nodePools
 }
 
 // serviceState is a Service that Herald serves, or one that still has the status that Herald wrote.
@@ -49,6 +50,8 @@ type serviceState struct {
 	since   time.Time // when the controller first saw it without addresses; zero if it came with them
 	leases  []ipam.Lease
 	refusal *service.Refusal
+	// nodePool is the name of the pool if leases are addresses of nodes.
+	nodePool string
 	// notes are events that the next write records.
 	notes []event
 
@@ -86,7 +89,7 @@ type reported struct {
 func newState(class string) *state {
 	return &state{
 		class: class, alloc: ipam.New(), services: map[types.NamespacedName]*serviceState{}, users: map[types.NamespacedName]bool{}, networks: map[netip.Prefix]bool{},
-		k3sServers: map[string]bool{},
+		k3sServers: map[string]bool{}, nodePools: newNodePools(),
 	}
 }
 
@@ -110,6 +113,11 @@ func (b *state) start(services []*corev1.Service, now time.Time) {
 	}
 	for _, e := range all {
 		b.checkForeign(e)
+	}
+	for _, e := range seated {
+		if e.nodePool != "" { // it keeps its ports in the same way
+			b.allocate(e)
+		}
 	}
 	b.allocateAll(all)
 }
@@ -183,6 +191,9 @@ func (b *state) addService(svc *corev1.Service, now time.Time) *serviceState {
 	for _, h := range service.GivenTo(svc) { // service.ConditionAnnounced is about these addresses
 		e.leases = append(e.leases, ipam.Lease{Addr: h.Addr, Pool: h.Pool})
 	}
+	for _, h := range service.OnNodes(svc) {
+		e.nodePool, e.leases = h.Pool, append(e.leases, ipam.Lease{Addr: h.Addr, Pool: h.Pool})
+	}
 	if shown := service.Announced(svc); shown != nil && b.hasSpeakers {
 		e.announced = shown.DeepCopy() // until speakers report a change
 	}
@@ -195,7 +206,7 @@ func (b *state) addService(svc *corev1.Service, now time.Time) *serviceState {
 	if shown := service.Leased(svc); shown != nil && b.hasSpeakers {
 		e.leased = shown.DeepCopy()
 	}
-	if len(e.req.Held) == 0 {
+	if len(e.req.Held) == 0 && e.nodePool == "" {
 		e.since = now
 	}
 	b.services[e.key] = e
@@ -243,9 +254,11 @@ func (b *state) allocate(e *serviceState) {
 	switch {
 	case e.leaving:
 		b.alloc.Cancel(e.key)
+		b.nodePools.leave(e)
 		e.setLeases(nil, nil)
 	case len(e.foreign) > 0:
 		b.alloc.Cancel(e.key)
+		b.nodePools.leave(e)
 		for _, l := range b.alloc.Held(e.key) {
 			if !shows(e.svc, l.Addr) {
 				b.alloc.ReleaseAddress(e.key, l.Addr)
@@ -253,12 +266,15 @@ func (b *state) allocate(e *serviceState) {
 		}
 		e.setLeases(b.alloc.Held(e.key), b.servedByOther(e))
 	default:
-		b.applyResult(e, b.alloc.Allocate(e.req))
+		b.allocateOwn(e)
 	}
 }
 
 // applyResult applies the result of a Service's request.
 func (b *state) applyResult(e *serviceState, r ipam.Result) {
+	if b.staysOnNodes(e, r) {
+		return
+	}
 	b.notePassed(e, r.Leases)
 	e.setLeases(append(r.Leases, b.earlier(e)...), r.Refusal)
 }
@@ -334,11 +350,13 @@ func (b *state) forget(e *serviceState) {
 	delete(b.services, e.key)
 	e.leases, e.refusal = nil, nil
 	b.alloc.Release(e.key)
+	b.nodePools.leave(e)
 }
 
 // allocateWaiting assigns free addresses to waiting Services, the oldest first.
 func (b *state) allocateWaiting() {
 	for {
+		b.followNodes()
 		key, r, ok := b.alloc.Serve()
 		if !ok {
 			return
@@ -353,6 +371,13 @@ func (b *state) allocateWaiting() {
 // updateNamespace sets the labels of a namespace. They select the pools for its Services.
 func (b *state) updateNamespace(name string, labels map[string]string) {
 	b.alloc.SetNamespace(name, labels)
+	if b.alloc.Waiting() > 0 {
+		for _, e := range b.services {
+			if e.key.Namespace == name && len(e.leases) == 0 && b.alloc.NodePool(e.req, "") != nil {
+				b.nodePools.services[e.key], b.nodePools.changed = true, true
+			}
+		}
+	}
 	b.allocateWaiting()
 }
 
@@ -390,10 +415,10 @@ func (b *state) updatePools(pools []config.Pool) {
 func (b *state) desired(e *serviceState) kube.ServiceStatus {
 	if e.leaving {
 		// A Service of another class or type keeps its ingress, which belongs to another controller.
-		return kube.ServiceStatus{OthersIngress: !service.OfClass(e.svc, b.class) || len(service.GivenTo(e.svc)) == 0, Finalize: b.mustFinalize(e.svc)}
+		return kube.ServiceStatus{OthersIngress: !service.OfClass(e.svc, b.class) || !showsOurs(e.svc), Finalize: b.mustFinalize(e.svc)}
 	}
 	s := kube.ServiceStatus{
-		OthersIngress: len(e.foreign) > 0 || len(e.leases) == 0 && b.abandoned(e.svc),
+		OthersIngress: len(e.foreign) > 0 || len(e.leases) == 0 && b.abandoned(e.svc) && len(service.OnNodes(e.svc)) == 0,
 		Allocated:     condition(e), Egress: e.egress, Leased: e.leased,
 	}
 	var pools []string
@@ -424,7 +449,17 @@ func (b *state) takeChanged() []types.NamespacedName {
 }
 
 func shows(svc *corev1.Service, addr netip.Addr) bool {
-	return slices.ContainsFunc(service.HeldBy(svc), func(h service.Held) bool { return h.Addr == addr })
+	return slices.ContainsFunc(allShown(svc), func(h service.Held) bool { return h.Addr == addr })
+}
+
+// allShown returns the addresses in a Service's status, including those of nodes.
+func allShown(svc *corev1.Service) []service.Held {
+	return append(service.HeldBy(svc), service.OnNodes(svc)...)
+}
+
+// showsOurs reports whether a Service has addresses that Herald wrote.
+func showsOurs(svc *corev1.Service) bool {
+	return len(service.GivenTo(svc))+len(service.OnNodes(svc)) > 0
 }
 
 func keyOf(svc *corev1.Service) types.NamespacedName {

@@ -42,6 +42,9 @@ func (c *Controller) review() {
 		problems := slices.Concat(c.config.problems[s], peers[s])
 		status := statusOf(o.kind, problems, counts[o.GetName()], reserved[o.GetName()])
 		status.Leases = c.leaseStatus(o)
+		if pool := c.state.alloc.Pool(o.GetName()); o.kind == config.KindIPAddressPool && pool != nil && pool.Nodes != nil {
+			status.Conditions[1] = c.state.nodePools.condition(pool)
+		}
 		c.config.want[s] = status
 	}
 	if c.documents != nil {

@@ -75,6 +75,7 @@ type poolIndex struct {
 	assigning  [families]bitset      // ranks of the pools with an address for a new Service
 	restricted []*pool               // pools with AutoAssign that serve only the Services that they select
 	labelled   bool                  // a pool selects namespaces by labels
+	withNodes  bool                  // a pool has the addresses of nodes
 	sourced    bool                  // a pool has a source
 
 	everyone *choice            // choice of the Services that no restricted pool selects
@@ -125,6 +126,7 @@ func (x *poolIndex) add(from config.Pool) *pool {
 		p.inForce, x.sourced = true, true
 		p.total[ipv4].SetInt64(int64(p.limit))
 	}
+	x.withNodes = x.withNodes || p.Nodes != nil
 	x.labelled = x.labelled || p.SelectsNamespaces()
 	x.all = append(x.all, p)
 	x.byName[p.Name] = p

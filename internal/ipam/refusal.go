@@ -47,6 +47,12 @@ const (
 	AddressUsed service.Reason = "AddressUsed"
 	// SharingConflict means that a Service with the same sharing key holds the address, but another rule forbids sharing.
 	SharingConflict service.Reason = "SharingConflict"
+	// PortNotAllowed means that the Service may not have one of its ports on the addresses of nodes.
+	PortNotAllowed service.Reason = "PortNotAllowed"
+	// PortInUse means that another Service has one of its ports on the addresses of nodes.
+	PortInUse service.Reason = "PortInUse"
+	// NoNodes means that no selected node has an address for the Service.
+	NoNodes service.Reason = "NoNodes"
 )
 
 // Additional reasons of an Unseated address.
@@ -94,7 +100,7 @@ func (a *assignments) whyClosed(req *service.Request) *service.Refusal {
 	switch {
 	case p == nil:
 		return refuse(PoolNotFound, "requested IPAddressPool %s not found: create it, or request another pool", service.Quote(req.Pool()))
-	case !p.inForce:
+	case !p.inForce && p.Nodes == nil:
 		return refuse(PoolNotAccepted, "requested IPAddressPool %s is not accepted: see its condition Accepted", p.Name)
 	case !p.serves(req, namespace.labels):
 		return refuse(PoolNotAllowed, "requested IPAddressPool %s does not select this Service in its serviceAllocation: request another pool, or change serviceAllocation", p.Name)
@@ -296,6 +302,10 @@ func (s *selection) inOrder() []*pool {
 // whySkipped returns the reason why a pool has no address for the Service.
 func (s *selection) whySkipped(p *pool, f family) service.Reason {
 	switch {
+	case p.Nodes != nil && p.Drain:
+		return PoolDraining
+	case p.Nodes != nil:
+		return NoEligiblePool
 	case !p.inForce:
 		return NoPools
 	case p.total[f].Sign() == 0 && f == ipv6 && p.FollowsNodes() && !p.Prefix().IsValid() && s.choice.has(p):
@@ -323,6 +333,9 @@ func (s *selection) clause(reason service.Reason, p *pool, f family) string {
 	case PrefixUnknown:
 		return NoPrefix
 	case NoEligiblePool:
+		if p.Nodes != nil {
+			return "it has the addresses of nodes, so the Service must request only this pool"
+		}
 		if !p.AutoAssign {
 			return "autoAssign is false, so it must be requested by name"
 		}

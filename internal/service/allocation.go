@@ -15,6 +15,7 @@ import (
 //
 //	True:  Holds ADDRESSES[; REFUSAL][; IGNORED]...
 //	False: REFUSAL[; IGNORED]...[; keeps ADDRESSES]
+//	with addresses of nodes: Uses addresses of nodes: ADDRESSES[; REFUSAL][; IGNORED]...
 //
 // The following texts must never change. Releases read each other's messages during an upgrade, and on the way back.
 const (
@@ -22,6 +23,9 @@ const (
 	Holds     = "Holds "
 	separator = "; "
 	keeps     = separator + "keeps "
+	// usesNodes begins it if the addresses are those of nodes. Earlier releases find no address in such a message, so
+	// they announce none.
+	usesNodes = "Uses addresses of nodes: "
 
 	// ADDRESSES: "192.0.2.1 and 2001:db8::1 from pool lan"
 	and      = " and "
@@ -40,6 +44,8 @@ const (
 type Allocation struct {
 	// Addresses are those that Herald assigned.
 	Addresses []Held
+	// OnNodes are the addresses of nodes that Herald lets the Service use. They must never be announced.
+	OnNodes []Held
 	// Replaced means that Herald had assigned addresses, and another client has replaced them.
 	Replaced bool
 	// Ignored are the names of the annotations that have no effect.
@@ -68,6 +74,11 @@ func AllocationMessage(allocated bool, addresses []Held, refusal *Refusal, ignor
 		message += keeps + FormatAddresses(addresses)
 	}
 	return message
+}
+
+// OnNodesMessage returns the message of ConditionAllocated for a Service that uses addresses of nodes.
+func OnNodesMessage(addresses []Held, refusal *Refusal, ignored []IgnoredAnnotation) string {
+	return usesNodes + strings.TrimPrefix(AllocationMessage(true, addresses, refusal, ignored), Holds)
 }
 
 // escape changes the words after which readers expect addresses, because refusals repeat what users wrote.
@@ -116,6 +127,10 @@ func AllocationOf(svc *corev1.Service) Allocation {
 		var list string
 		list, clauses, _ = strings.Cut(rest, separator)
 		a.Addresses = parseAddresses(list)
+	} else if rest, found := strings.CutPrefix(c.Message, usesNodes); found {
+		var list string
+		list, clauses, _ = strings.Cut(rest, separator)
+		a.OnNodes = parseAddresses(list)
 	} else if i := strings.LastIndex(c.Message, keeps); i >= 0 {
 		clauses, a.Addresses = c.Message[:i], parseAddresses(c.Message[i+len(keeps):])
 	}

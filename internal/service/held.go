@@ -13,12 +13,12 @@ import (
 // FieldManager is the field manager of the controller's writes.
 const FieldManager = "herald-controller"
 
-// HeldBy returns the addresses in a Service's status. It ignores host names.
+// HeldBy returns the addresses in a Service's status. It ignores host names, and those of OnNodes.
 //
 // ConditionAllocated decides which of them Herald assigned. Like the addresses it is part of the status, which does not change
 // when users apply a Service from a file. Annotations do.
 func HeldBy(svc *corev1.Service) []Held {
-	given := Given(svc)
+	given, onNodes := Given(svc), OnNodes(svc)
 	var held []Held
 	for _, ingress := range svc.Status.LoadBalancer.Ingress {
 		a, err := netip.ParseAddr(ingress.IP)
@@ -26,12 +26,23 @@ func HeldBy(svc *corev1.Service) []Held {
 			continue
 		}
 		h := Held{Addr: a.Unmap()}
+		if slices.ContainsFunc(onNodes, func(n Held) bool { return n.Addr == h.Addr }) {
+			continue
+		}
 		if i := slices.IndexFunc(given, func(g Held) bool { return g.Addr == h.Addr }); i >= 0 {
 			h = given[i]
 		}
 		held = append(held, h)
 	}
 	return held
+}
+
+// OnNodes returns the addresses of nodes that Herald lets a Service use, or nil. They all have the same pool.
+func OnNodes(svc *corev1.Service) []Held {
+	if c := Condition(svc); c == nil || !strings.HasPrefix(c.Message, usesNodes) {
+		return nil // as nearly always
+	}
+	return AllocationOf(svc).OnNodes
 }
 
 // GivenTo returns the addresses in a Service's status that Herald assigned.

@@ -45,6 +45,15 @@ func ComparePorts(x, y Port) int {
 	return cmp.Or(cmp.Compare(x.Number, y.Number), strings.Compare(string(x.Protocol), string(y.Protocol)))
 }
 
+// Ports returns the ports of a Service, sorted.
+func Ports(svc *corev1.Service) (all []Port) {
+	for _, p := range svc.Spec.Ports {
+		all = append(all, Port{cmp.Or(p.Protocol, corev1.ProtocolTCP), p.Port})
+	}
+	slices.SortFunc(all, ComparePorts)
+	return all
+}
+
 // sharingOf returns the sharing rules in a Service's spec and annotations.
 func sharingOf(svc *corev1.Service) (Sharing, *Refusal) {
 	s := Sharing{
@@ -55,10 +64,7 @@ func sharingOf(svc *corev1.Service) (Sharing, *Refusal) {
 		return s, nil // the other fields have no effect without a key
 	}
 	s.Selector = labels.Set(svc.Spec.Selector).String()
-	for _, p := range svc.Spec.Ports {
-		s.Ports = append(s.Ports, Port{cmp.Or(p.Protocol, corev1.ProtocolTCP), p.Port})
-	}
-	slices.SortFunc(s.Ports, ComparePorts)
+	s.Ports = Ports(svc)
 	name, value := annotation(svc, AnnotationAllowSharedNamespaces)
 	if value == "" {
 		return s, nil

@@ -9,8 +9,18 @@
 - name: "neither addresses nor DHCP"
   kind: IPAddressPool
   spec: {autoAssign: true}
-  schema: "set addresses or dhcp"
+  schema: "set addresses, dhcp or nodes"
   config: "or use spec.dhcp"
+- name: "addresses and nodes"
+  kind: IPAddressPool
+  spec: {addresses: [192.0.2.1], nodes: {ports: ["80"]}}
+  schema: "all Services use the same addresses"
+  config: "all Services use the same addresses"
+- name: "a port with a name"
+  kind: IPAddressPool
+  spec: {nodes: {ports: [http]}}
+  schema: "should match"
+  config: "must be a port"
 - name: "addresses and DHCP"
   kind: IPAddressPool
   spec: {addresses: [192.0.2.1], dhcp: {}}

@@ -74,6 +74,9 @@ func Explain(s *Snapshot, svc *corev1.Service) Explanation {
 		if e.lease(); addressed {
 			e.endpoints()
 			e.announcement(held)
+		} else if onNodes := service.OnNodes(svc); len(onNodes) > 0 {
+			e.endpoints()
+			e.onNodes(onNodes)
 		}
 		e.egress()
 	}

@@ -22,6 +22,8 @@ type Pool struct {
 	Name      string   `json:"name"`
 	Addresses []string `json:"addresses"`
 	DHCP      bool     `json:"dhcp,omitempty"` // a DHCP server supplies the addresses
+	// PortsOnNodes are the ports that Services may have, if they use the addresses of nodes.
+	PortsOnNodes []string `json:"portsOnNodes,omitempty"`
 	// State is Available, or the reason why the pool has no address for a new Service.
 	State    string   `json:"state"`
 	Message  string   `json:"message,omitempty"`
@@ -54,6 +56,9 @@ func Pools(s *Snapshot) []Pool {
 		row := Pool{Name: p.Name, Addresses: p.Spec.Addresses, Families: []Family{}}
 		if p.Spec.DHCP != nil {
 			row.DHCP, row.Addresses = true, []string{}
+		}
+		if p.Spec.Nodes != nil {
+			row.PortsOnNodes, row.Addresses = p.Spec.Nodes.Ports, []string{}
 		}
 		row.accepted = !meta.IsStatusConditionFalse(p.Status.Conditions, config.ConditionAccepted)
 		row.State, row.Message, row.tone = stateOf(p.Status.Conditions)
@@ -113,6 +118,9 @@ func PoolTable(pools []Pool) Table {
 		state, ranges := Cell{p.State, p.tone}, strings.Join(p.Addresses, ",")
 		if p.DHCP {
 			ranges = "DHCP"
+		}
+		if p.PortsOnNodes != nil {
+			ranges = "those of nodes, ports " + strings.Join(p.PortsOnNodes, ",")
 		}
 		if len(p.Families) == 0 {
 			t.add(p.Name, "", "", "", "", "", "", state, ranges, p.Message)

@@ -47,6 +47,10 @@ func (c *counter) count(svc *corev1.Service) {
 	c.Services.Total++
 	name, before := serviceObject(svc).key(), len(c.waiting)
 	held := c.addresses(svc)
+	if len(service.OnNodes(svc)) > 0 {
+		c.Services.Announced++ // by the nodes' kernels
+		return
+	}
 	if !c.observes && lacksLease(svc) {
 		c.wait(leaseFinding(svc))
 	}

@@ -299,7 +299,9 @@ func (s *Snapshot) readdress(services map[types.NamespacedName]cluster.Service, 
 		changes = append(changes, r)
 		svc.Held = nil
 		for _, l := range is {
-			svc.Held = append(svc.Held, service.Held{Addr: l.Addr, Pool: l.Pool, Given: true})
+			if !then.OnNodes(key) {
+				svc.Held = append(svc.Held, service.Held{Addr: l.Addr, Pool: l.Pool, Given: true})
+			}
 		}
 		services[key] = svc
 	}

@@ -1,0 +1,191 @@
+// Package nodes tests pools with the addresses of nodes. Each test has a light lab of its own. They need root and
+// `make build`.
+package nodes
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"heraldlb.io/herald/e2etest/app"
+	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/probe"
+)
+
+func TestMain(m *testing.M) {
+	lab.Main()
+	if flag.Parse(); os.Getuid() != 0 || testing.Short() {
+		fmt.Println("skipped: these tests run clusters in namespaces, which needs root and no -short")
+		return
+	}
+	os.Unsetenv("HERALD_LAB") // each lab needs a name of its own
+	os.Exit(m.Run())
+}
+
+// site is a lab with Herald, a pool with the addresses of its nodes, and the Service testapp.
+type site struct {
+	*install.Suite
+	*testing.T
+}
+
+func newSite(t *testing.T, nodes int) site {
+	t.Parallel()
+	s := site{T: t}
+	root, err := install.Root()
+	s.must(err)
+	s.Suite = install.Own(t, root, "nodes", lab.Options{Light: true, Nodes: nodes, Out: t.Output()})
+	s.must(install.Herald(t.Context(), s.Lab, s.Kube, root, "HERALD_FAILURE_DETECTION=default")) // labs share the machine
+	s.must(s.App(t.Context()))
+	s.must(s.Lab.Apply(t.Context(), []byte(`---
+{apiVersion: heraldlb.io/v1beta1, kind: IPAddressPool, metadata: {name: nodes}, spec: {nodes: {ports: ["1-9999"]}}}`)))
+	s.must(s.Lab.Apply(t.Context(), app.Service{Type: "LoadBalancer", IPFamilyPolicy: "SingleStack"}.Manifest()))
+	return s
+}
+
+func (s site) must(err error) {
+	if s.Helper(); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// eventually calls f until it returns nil, for at most a minute.
+func (s site) eventually(f func(context.Context) error) {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
+	defer cancel()
+	s.must(install.UntilEvery(ctx, 50*time.Millisecond, func() error { return f(ctx) }))
+}
+
+// has waits until a Service has exactly the IPv4 addresses of these nodes.
+func (s site) has(name string, nodes ...string) {
+	s.Helper()
+	var want []string
+	for _, node := range nodes {
+		want = append(want, s.Lab.Host(node).IPv4.String())
+	}
+	s.eventually(func(ctx context.Context) error {
+		svc, err := s.Kube.CoreV1().Services("default").Get(ctx, name, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		var got []string
+		for _, i := range svc.Status.LoadBalancer.Ingress {
+			got = append(got, i.IP)
+		}
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("%s has %v, want %v: %v", name, got, want, svc.Status.Conditions)
+		}
+		return nil
+	})
+}
+
+// answers waits until the test application answers a client on the address of a node.
+func (s site) answers(node string) {
+	s.Helper()
+	s.eventually(func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		at := netip.AddrPortFrom(s.Lab.Host(node).IPv4, 80).String()
+		_, err := probe.Once(ctx, s.Lab.Dialer("client"), "tcp", at, probe.HTTP)
+		return err
+	})
+}
+
+// says waits until a command of heraldctl prints a text, and succeeds or fails.
+func (s site) says(command string, succeeds bool, text string) {
+	s.Helper()
+	s.eventually(func(ctx context.Context) error {
+		args := append(strings.Fields(command), "--kubeconfig", s.Lab.Kubeconfig())
+		out, err := s.Lab.Command(ctx, lab.CP, filepath.Join(s.Root, "bin", "heraldctl"), args...).CombinedOutput()
+		if (err == nil) != succeeds || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) {
+			return fmt.Errorf("heraldctl %s (%v) does not say %q:\n%s", command, err, text, out)
+		}
+		return nil
+	})
+}
+
+func TestOneNodeWithoutAFreeAddress(t *testing.T) {
+	s := newSite(t, 1)
+	s.has("testapp", "n1")
+	s.answers("n1")
+	s.says("status", true, "")
+	s.says("pools -o wide", true, "Available those of nodes")
+	s.says("explain testapp", true, "node n1 has the address")
+	s.says("test testapp", false, "does not try those of nodes")
+
+	s.must(s.Lab.Apply(t.Context(), app.Service{Name: "second", Type: "LoadBalancer"}.Manifest()))
+	s.says("explain second", false, "80/TCP on the addresses of nodes is held by Service default/testapp")
+	s.has("second")
+
+	var sshd *net.TCPListener
+	s.must(s.Lab.InNet("n1", func() (err error) {
+		sshd, err = net.ListenTCP("tcp", &net.TCPAddr{Port: 22})
+		return err
+	}))
+	defer sshd.Close()
+	s.must(s.Lab.Apply(t.Context(), []byte(`---
+{apiVersion: v1, kind: Service, metadata: {name: git, namespace: default},
+ spec: {type: LoadBalancer, selector: {app: testapp}, ports: [{port: 22, targetPort: 8080}]}}`)))
+	s.says("explain git", false, "22/TCP on the addresses of nodes belongs to SSH")
+	s.has("git")
+	client, err := s.Lab.Dialer("client")(t.Context(), "tcp", netip.AddrPortFrom(s.Lab.Host("n1").IPv4, 22).String())
+	s.must(err)
+	defer client.Close()
+	s.must(sshd.SetDeadline(time.Now().Add(10 * time.Second)))
+	session, err := sshd.Accept()
+	s.must(err)
+	session.Close()
+}
+
+func TestDeadAndDrainedNodesLeaveTheStatus(t *testing.T) {
+	// Kubernetes itself needs 40 s. The limit leaves room for a busy machine.
+	const limit = 10 * time.Second
+	s := newSite(t, 3)
+	s.has("testapp", "n1", "n2", "n3")
+	for _, node := range s.Lab.Nodes() {
+		s.answers(node)
+	}
+	s.says("status", true, "")
+
+	_, err := s.Lab.Kubectl(t.Context(), "annotate", "node", "n1", "heraldlb.io/drain=true")
+	s.must(err)
+	s.has("testapp", "n2", "n3")
+	_, err = s.Lab.Kubectl(t.Context(), "annotate", "node", "n1", "heraldlb.io/drain-")
+	s.must(err)
+	s.has("testapp", "n1", "n2", "n3")
+
+	dead := s.nodeWithoutLeader()
+	start := time.Now()
+	s.must(s.Lab.Kill(t.Context(), dead))
+	s.has("testapp", slices.DeleteFunc(slices.Clone(s.Lab.Nodes()), func(n string) bool { return n == dead })...)
+	took := time.Since(start)
+	if t.Logf("%s left the status %v after its death", dead, took); took > limit {
+		t.Errorf("want at most %v", limit)
+	}
+}
+
+// nodeWithoutLeader returns a node on which the leading controller does not run.
+func (s site) nodeWithoutLeader() string {
+	s.Helper()
+	lease, err := s.Kube.CoordinationV1().Leases("herald-system").Get(s.Context(), "herald-controller", metav1.GetOptions{})
+	s.must(err)
+	pods, err := s.Kube.CoreV1().Pods("herald-system").List(s.Context(), metav1.ListOptions{})
+	s.must(err)
+	for _, pod := range pods.Items {
+		if strings.HasPrefix(*lease.Spec.HolderIdentity, pod.Name) && pod.Spec.NodeName == "n3" {
+			return "n2"
+		}
+	}
+	return "n3"
+}
