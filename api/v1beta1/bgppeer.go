@@ -284,6 +284,11 @@ type PeerAddressSource struct {
 	DefaultGateway IPFamily `json:"defaultGateway,omitempty"`
 }
 
+// NodeAnnotationSource is another name of PeerAddressSource, which programs that import this package may use.
+//
+// +kubebuilder:object:generate=false
+type NodeAnnotationSource = PeerAddressSource
+
 // NodeValueSource reads a value from each Node.
 //
 // +kubebuilder:validation:XValidation:rule=`has(self.nodeAnnotation) != has(self.nodeLabel)`,message="set either nodeAnnotation or nodeLabel"
