@@ -83,6 +83,7 @@ func run(ctx context.Context) error {
 		if !*elect {
 			return work(working, context.WithoutCancel(working))
 		}
+		tasks.Go(func() error { controller.StandBy(working, leading.Load); return nil })
 		lease := leader.Lease{Namespace: common.Namespace, Name: program, Identity: leader.Identity(host, cmdline.Version())}
 		return leader.Run(working, client.Coordination, lease, logger, work)
 	})

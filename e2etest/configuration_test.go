@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -130,5 +131,27 @@ func TestPoolInUseIsNotDeleted(t *testing.T) {
 	waitForAssigned(0)
 	if err := pools.Delete(t.Context(), "used", metav1.DeleteOptions{}); err != nil {
 		t.Errorf("delete a pool that is not in use: %v", err)
+	}
+}
+
+func TestEditTakesNoPortFromSSH(t *testing.T) {
+	apply(t, poolManifest("on-nodes", `nodes: {ports: ["1-9999"]}`))
+	onNodes := serviceFromPool(t, "on-nodes", "on-nodes")
+	reachable(t, "client", addresses(onNodes)[0])
+	elsewhere := service(t, app.Service{Name: "elsewhere"})
+	addPort := func(name string, port int) error {
+		patch := fmt.Appendf(nil, `{"spec": {"ports": [{"name": "added", "port": %d}]}}`, port)
+		dryRun := metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}}
+		_, err := kube.CoreV1().Services("default").Patch(t.Context(), name, types.StrategicMergePatchType, patch, dryRun)
+		return err
+	}
+	if err := addPort(onNodes.Name, 22); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "needs port 22") {
+		t.Errorf("add port 22 on the addresses of nodes: %v, want Forbidden", err)
+	}
+	if err := addPort(onNodes.Name, 2222); err != nil {
+		t.Errorf("add another port: %v", err)
+	}
+	if err := addPort(elsewhere.Name, 22); err != nil {
+		t.Errorf("add port 22 on an address of the Service's own: %v", err)
 	}
 }

@@ -46,6 +46,7 @@ var (
 // onContainers contains the tests that need a lab with containers, and what a light lab lacks for them.
 var onContainers = map[string]string{
 	"TestPoolInUseIsNotDeleted":              "admission policies",
+	"TestEditTakesNoPortFromSSH":             "admission policies",
 	"TestSpeakerWritesOnlyItsOwnObjects":     "admission policies",
 	"TestTokenPermissions":                   "permissions",
 	"TestPermissionsMatchRequests":           "permissions, and an audit log",

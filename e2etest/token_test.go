@@ -140,6 +140,7 @@ func TestTokenPermissions(t *testing.T) {
 		_, pod, err := leader(t.Context())
 		token := readToken(t, pod, err)
 		checkAllowed(t, allowedRequests(t, token), everyAccount, configuration, []string{
+			"list endpointslices.discovery.k8s.io",
 			"list services", "get services", "patch services/status", "list nodes", "list namespaces",
 			"list speakers.heraldlb.io", "list announcementslices.heraldlb.io",
 			"list nodesummaries.heraldlb.io", "create nodesummaries.heraldlb.io", "update nodesummaries.heraldlb.io",

@@ -3179,6 +3179,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              ipvs:
+                description: 'ipvs: the node has the interface kube-ipvs0 of kube-proxy
+                  in IPVS mode. New Services then get no addresses of nodes.'
+                type: boolean
               kernelAddresses:
                 description: |-
                   kernelAddresses lists Service addresses for which the node's kernel itself answers, whichever node owns them, at
@@ -3580,6 +3584,13 @@ rules:
   - events
   verbs:
   - create
+- apiGroups:
+  - discovery.k8s.io
+  resources:
+  - endpointslices
+  verbs:
+  - list
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -4036,6 +4047,49 @@ kind: ValidatingAdmissionPolicy
 metadata:
   labels:
     app.kubernetes.io/part-of: herald
+  name: herald-reserved-ports
+  namespace: herald-system
+spec:
+  failurePolicy: Ignore
+  matchConditions:
+  - expression: 'object.spec.type == ''LoadBalancer'' && oldObject.?status.?conditions.orValue([]).exists(c,
+      c.type == ''heraldlb.io/Allocated'' && c.message.startsWith(''Uses addresses
+      of nodes: ''))'
+    name: has-addresses-of-nodes
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - services
+      scope: '*'
+  validations:
+  - expression: size(variables.refused) == 0
+    messageExpression: '''the Service has addresses of nodes, where SSH, Kubernetes
+      or Herald needs port '' + string(variables.refused[0]) + '': use another port,
+      or first move the Service to another pool'''
+    reason: Forbidden
+  variables:
+  - expression: '[[22, 22], [179, 179], [2379, 2382], [3784, 3784], [4784, 4784],
+      [4789, 4789], [6081, 6081], [6443, 6444], [7480, 7482], [7947, 7948], [8472,
+      8472], [9345, 9345], [10248, 10259]]'
+    name: reserved
+  - expression: object.spec.ports.map(p, p.port).filter(n, variables.reserved.exists(r,
+      r[0] <= n && n <= r[1]) && !oldObject.spec.ports.exists(p, p.port == n))
+    name: refused
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/part-of: herald
   name: herald-pool-in-use
 spec:
   failurePolicy: Fail
@@ -4152,6 +4206,18 @@ metadata:
   namespace: herald-system
 spec:
   policyName: herald-controller-services
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/part-of: herald
+  name: herald-reserved-ports
+  namespace: herald-system
+spec:
+  policyName: herald-reserved-ports
   validationActions:
   - Deny
 ---

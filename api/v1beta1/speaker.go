@@ -145,6 +145,11 @@ type SpeakerStatus struct {
 	// +optional
 	KernelAddresses []KernelAddress `json:"kernelAddresses,omitempty"`
 
+	// ipvs: the node has the interface kube-ipvs0 of kube-proxy in IPVS mode. New Services then get no addresses of nodes.
+	//
+	// +optional
+	IPVS bool `json:"ipvs,omitempty"`
+
 	// egress lists the Services whose pods on this node are to use the Services' addresses for connections out of the
 	// cluster, at most 250.
 	//

@@ -376,6 +376,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              ipvs:
+                description: 'ipvs: the node has the interface kube-ipvs0 of kube-proxy
+                  in IPVS mode. New Services then get no addresses of nodes.'
+                type: boolean
               kernelAddresses:
                 description: |-
                   kernelAddresses lists Service addresses for which the node's kernel itself answers, whichever node owns them, at

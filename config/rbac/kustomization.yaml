@@ -4,5 +4,6 @@ namespace: herald-system
 resources:
 - controller.yaml
 - controller-services.yaml
+- reserved-ports.yaml
 - speaker.yaml
 - view.yaml

@@ -21,6 +21,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/internal/kube/leader"
 )
 
 func TestMain(m *testing.M) {
@@ -40,12 +41,11 @@ type site struct {
 }
 
 func newSite(t *testing.T, nodes int) site {
-	t.Parallel()
 	s := site{T: t}
 	root, err := install.Root()
 	s.must(err)
 	s.Suite = install.Own(t, root, "nodes", lab.Options{Light: true, Nodes: nodes, Out: t.Output()})
-	s.must(install.Herald(t.Context(), s.Lab, s.Kube, root, "HERALD_FAILURE_DETECTION=default")) // labs share the machine
+	s.must(install.Herald(t.Context(), s.Lab, s.Kube, root))
 	s.must(s.App(t.Context()))
 	s.must(s.Lab.Apply(t.Context(), []byte(`---
 {apiVersion: heraldlb.io/v1beta1, kind: IPAddressPool, metadata: {name: nodes}, spec: {nodes: {ports: ["1-9999"]}}}`)))
@@ -146,46 +146,83 @@ func TestOneNodeWithoutAFreeAddress(t *testing.T) {
 	session, err := sshd.Accept()
 	s.must(err)
 	session.Close()
+
+	t.Log("the node gets the interface of kube-proxy in IPVS mode")
+	s.must(s.Lab.Command(t.Context(), "n1", "ip", "link", "add", "kube-ipvs0", "type", "bridge").Run())
+	s.says("status", false, "The service proxy of node n1 uses IPVS")
 }
 
 func TestDeadAndDrainedNodesLeaveTheStatus(t *testing.T) {
-	// Kubernetes itself needs 40 s. The limit leaves room for a busy machine.
-	const limit = 10 * time.Second
-	s := newSite(t, 3)
-	s.has("testapp", "n1", "n2", "n3")
-	for _, node := range s.Lab.Nodes() {
-		s.answers(node)
-	}
-	s.says("status", true, "")
+	for name, leads := range map[string]bool{"with the leading controller": true, "without it": false} {
+		t.Run(name, func(t *testing.T) {
+			const limit = 3 * time.Second
+			s := newSite(t, 3)
+			nodes := s.Lab.Nodes()
+			s.has("testapp", nodes...)
+			for _, node := range nodes {
+				s.answers(node)
+			}
+			s.says("status", true, "")
 
-	_, err := s.Lab.Kubectl(t.Context(), "annotate", "node", "n1", "heraldlb.io/drain=true")
-	s.must(err)
-	s.has("testapp", "n2", "n3")
-	_, err = s.Lab.Kubectl(t.Context(), "annotate", "node", "n1", "heraldlb.io/drain-")
-	s.must(err)
-	s.has("testapp", "n1", "n2", "n3")
+			s.says("simulate --drain n1", false, "192.0.2.11 of default/testapp would no longer be announced")
+			s.kubectl("annotate node n1 heraldlb.io/drain=true")
+			s.has("testapp", "n2", "n3")
+			s.kubectl("annotate node n1 heraldlb.io/drain-")
+			s.has("testapp", nodes...)
 
-	dead := s.nodeWithoutLeader()
-	start := time.Now()
-	s.must(s.Lab.Kill(t.Context(), dead))
-	s.has("testapp", slices.DeleteFunc(slices.Clone(s.Lab.Nodes()), func(n string) bool { return n == dead })...)
-	took := time.Since(start)
-	if t.Logf("%s left the status %v after its death", dead, took); took > limit {
-		t.Errorf("want at most %v", limit)
+			leading := s.nodeOfLeader()
+			i := slices.IndexFunc(nodes, func(n string) bool { return (n == leading) == leads })
+			start := time.Now()
+			s.must(s.Lab.Kill(t.Context(), nodes[i]))
+			s.has("testapp", slices.Concat(nodes[:i], nodes[i+1:])...)
+			took := time.Since(start)
+			if t.Logf("%s left the status %v after its death", nodes[i], took); took > limit {
+				t.Errorf("want at most %v", limit)
+			}
+		})
 	}
 }
 
-// nodeWithoutLeader returns a node on which the leading controller does not run.
-func (s site) nodeWithoutLeader() string {
+func TestPolicyLocalWithFewerPodsThanNodes(t *testing.T) {
+	s := newSite(t, 3)
+	runOn := func(node string, pods int) {
+		d := app.Deployment{Name: "few", Replicas: pods, NodeSelector: map[string]string{"kubernetes.io/hostname": node}}
+		s.must(s.Lab.Apply(t.Context(), d.Manifest()))
+	}
+	runOn("n2", 1)
+	s.kubectl("delete service testapp")
+	local := app.Service{Selects: "few", Type: "LoadBalancer", IPFamilyPolicy: "SingleStack", ExternalTrafficPolicy: "Local"}
+	s.must(s.Lab.Apply(t.Context(), local.Manifest()))
+	s.has("few", "n2")
+	s.answers("n2")
+	s.says("simulate --without n1", true, "unchanged: 1; moved: 0; lost: 0; newly announced: 0")
+	s.says("simulate --without n2", false, "unchanged: 0; moved: 0; lost: 1; newly announced: 0")
+
+	t.Log("a frozen speaker is not a dead node")
+	s.must(s.Lab.Freeze(t.Context(), "n3/speaker"))
+	runOn("n3", 1)
+	s.has("few", "n3")
+	s.answers("n3")
+	s.must(s.Lab.Thaw(t.Context(), "n3/speaker"))
+
+	runOn("n3", 0)
+	s.says("status", false, "1 of 1 Service is unreachable")
+	s.has("few", "n3")
+}
+
+func (s site) kubectl(command string) {
+	s.Helper()
+	_, err := s.Lab.Kubectl(s.Context(), strings.Fields(command)...)
+	s.must(err)
+}
+
+// nodeOfLeader returns the node on which the leading controller runs.
+func (s site) nodeOfLeader() string {
 	s.Helper()
 	lease, err := s.Kube.CoordinationV1().Leases("herald-system").Get(s.Context(), "herald-controller", metav1.GetOptions{})
 	s.must(err)
-	pods, err := s.Kube.CoreV1().Pods("herald-system").List(s.Context(), metav1.ListOptions{})
+	name, _ := leader.ParseIdentity(*lease.Spec.HolderIdentity)
+	pod, err := s.Kube.CoreV1().Pods("herald-system").Get(s.Context(), name, metav1.GetOptions{})
 	s.must(err)
-	for _, pod := range pods.Items {
-		if strings.HasPrefix(*lease.Spec.HolderIdentity, pod.Name) && pod.Spec.NodeName == "n3" {
-			return "n2"
-		}
-	}
-	return "n3"
+	return pod.Spec.NodeName
 }

@@ -196,6 +196,16 @@ func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
 	return out
 }
 
+// EndpointsByService returns the Endpoints of API objects for a program that is not a speaker.
+func EndpointsByService(all []discoveryv1.EndpointSlice) map[types.NamespacedName][]Endpoints {
+	out := map[types.NamespacedName][]Endpoints{}
+	for i := range all {
+		e := EndpointsOf(&all[i], "")
+		out[e.Service] = append(out[e.Service], e)
+	}
+	return out
+}
+
 func udpPorts(ports []discoveryv1.EndpointPort) map[string]uint16 {
 	out := map[string]uint16{}
 	for _, p := range ports {

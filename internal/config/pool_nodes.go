@@ -24,6 +24,9 @@ type PoolNodes struct {
 	selected selectors // nil for all nodes
 }
 
+// OnNodes reports whether the pool's Services use the addresses of nodes.
+func (p Pool) OnNodes() bool { return p.Nodes != nil }
+
 // portRange is an inclusive range of ports.
 type portRange struct{ first, last int32 }
 

@@ -107,7 +107,7 @@ func (c *Controller) updateAnnounced() {
 		return
 	}
 	if s.states == nil {
-		s.updateStates()
+		s.setStates(s.evaluate().States)
 	}
 	now := time.Now()
 	for range announcedBatch {

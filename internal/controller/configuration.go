@@ -10,6 +10,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/reports"
 )
@@ -143,6 +144,9 @@ func (c *Controller) updatePools() {
 	c.config.pools = config.WithPrefixes(c.config.accepted, c.config.prefixes.Current())
 	c.state.onNodes = c.config.prefixes.OnNodes
 	c.state.updatePools(c.config.pools)
+	if !c.observe && slices.ContainsFunc(c.config.pools, config.Pool.OnNodes) {
+		idle.Notify(c.needEndpoints)
+	}
 }
 
 // followsNodes reports whether a pool takes its prefix from the nodes.

@@ -68,6 +68,8 @@ type Controller struct {
 	documents                   *documents // nil unless the configuration is a ConfigMap: its documents have no status of their own
 	speakers                    *speakers  // nil if the configuration is a ConfigMap: then speakers have no CRDs for their reports
 
+	needEndpoints chan struct{} // receives a value when a pool has the addresses of nodes
+
 	pause   time.Duration // reviewPause
 	settles time.Duration // reports.PrefixSettles
 
@@ -93,6 +95,8 @@ func New(o Options) *Controller {
 		pause:      reviewPause,
 		settles:    reports.PrefixSettles,
 		state:      newState(o.Class),
+
+		needEndpoints: make(chan struct{}, 1),
 	}
 	if source, ok := o.Config.(*kube.ConfigMapSource); ok {
 		c.documents = newDocuments(o.Client, source)
@@ -170,6 +174,8 @@ func (c *Controller) Run(ctx, held context.Context) error {
 		return nil
 	}
 	services := c.startAssigning()
+	updateState := func(change func(*state)) { c.update(func() { change(c.state) }) }
+	working.Go(func() { watchEndpoints(ctx, c.client, c.needEndpoints, updateState) })
 	level.Info(c.logger).Log("msg", "assigning addresses", "services", services, "observe", c.observe)
 	c.metrics.leading.Set(1)
 	defer c.metrics.leading.Set(0)
@@ -313,7 +319,7 @@ func (c *Controller) readCaches() {
 		c.state.updateNode(obj.(*corev1.Node))
 	}
 	if c.speakers != nil {
-		c.state.nodePools.setDead(deadNodes(c.speakers.all()))
+		c.state.nodePools.setSpeakers(c.speakers.all(), c.speakers.evaluate())
 	}
 	c.updateSubnets()
 	c.state.updateAPIServers(c.apiServers)

@@ -6,13 +6,13 @@ import (
 	"reflect"
 	"slices"
 
-	"heraldlb.io/herald/internal/text"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
+	"heraldlb.io/herald/internal/text"
 )
 
 // updateEgress updates service.ConditionEgress of all Services, from what speakers report about their pods.
@@ -41,8 +41,14 @@ func (c *Controller) updateEgress() {
 // egressCondition returns the condition of a Service, or nil if its pods do not use its addresses. nodes has the nodes with pods by problem.
 func egressCondition(e *serviceState, nodes map[string][]string) *metav1.Condition {
 	c := &metav1.Condition{Type: service.ConditionEgress, Status: metav1.ConditionFalse}
-	if _, refusal := service.Egress(e.svc); refusal != nil {
+	policy, refusal := service.Egress(e.svc)
+	if refusal != nil {
 		c.Reason, c.Message = string(refusal.Reason), text.Sentence(refusal.Message)
+		return c
+	}
+	if e.nodePool != "" && (policy == v1beta1.EgressPreferred || policy == v1beta1.EgressRequired) {
+		c.Reason = service.ReasonEgressIncomplete
+		c.Message = "Egress does not cover the addresses of nodes: request another pool, or remove " + service.AnnotationEgress
 		return c
 	}
 	if len(nodes) == 0 {

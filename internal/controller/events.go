@@ -63,7 +63,7 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 		}
 	}
 	if !want.OthersIngress {
-		for _, h := range allShown(e.svc) {
+		for _, h := range service.Listed(e.svc) {
 			if !explained[h.Addr] && !slices.Contains(want.Addresses, h.Addr) {
 				all = append(all, event{false, eventAddressReleased, released(e.svc, h.Addr, want.Addresses), []netip.Addr{h.Addr}, ""})
 			}

@@ -92,7 +92,7 @@ func (c *Controller) leaseFacts() leaseFacts {
 		f.nodeNames[firstLabel(name)] = true
 	}
 	if c.speakers.states == nil {
-		c.speakers.updateStates()
+		c.speakers.setStates(c.speakers.evaluate().States)
 	}
 	f.reports = reports.LeasesOf(c.speakers.all(), c.speakers.states)
 	return f

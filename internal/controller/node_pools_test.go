@@ -1,11 +1,18 @@
 package controller
 
 import (
+	"context"
+	"sync"
 	"testing"
 
+	"github.com/go-kit/log"
+	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
 )
@@ -13,16 +20,33 @@ import (
 // withNodePool returns a cluster with two nodes, and a pool with their addresses that allows all low ports.
 func withNodePool(t *testing.T) *world {
 	w := newWorld(t)
-	for name, address := range map[string]string{"n1": "192.0.2.11", "n2": "192.0.2.12"} {
-		w.node(name)
-		w.EditNode(name, func(n *corev1.Node) {
-			n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}}
-		})
-	}
-	p := &v1beta1.IPAddressPool{Spec: v1beta1.IPAddressPoolSpec{Nodes: &v1beta1.PoolNodes{Ports: []string{"1-9999"}}}}
-	p.Name = "nodes"
-	w.Create("ipaddresspools", p)
+	w.nodeAt("n1", "192.0.2.11")
+	w.nodeAt("n2", "192.0.2.12")
+	w.nodePool("nodes", "1-9999")
 	return w
+}
+
+func (w *world) nodeAt(name, address string) {
+	w.node(name)
+	w.EditNode(name, func(n *corev1.Node) {
+		n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}}
+	})
+}
+
+func (w *world) nodePool(name, ports string) {
+	p := &v1beta1.IPAddressPool{Spec: v1beta1.IPAddressPoolSpec{Nodes: &v1beta1.PoolNodes{Ports: []string{ports}}}}
+	p.Name = name
+	w.Create("ipaddresspools", p)
+}
+
+// endpoint gives a Service an endpoint on a node, and returns the function that removes it.
+func (w *world) endpoint(name, node string) (remove func()) {
+	s := &discoveryv1.EndpointSlice{
+		AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{NodeName: &node}},
+	}
+	s.Namespace, s.Name, s.Labels = "web", name+"-"+node, map[string]string{discoveryv1.LabelServiceName: name}
+	w.Create("endpointslices", s)
+	return func() { w.Delete("endpointslices", s.Namespace, s.Name) }
 }
 
 func onPort(port int32) func(*corev1.Service) {
@@ -38,7 +62,10 @@ func fromPool(name string) func(*corev1.Service) {
 	}
 }
 
-const onBothNodes = "192.0.2.11 192.0.2.12 @nodes True:AddressAssigned"
+const (
+	onBothNodes  = "192.0.2.11 192.0.2.12 @nodes True:AddressAssigned"
+	onThreeNodes = "192.0.2.11 192.0.2.12 192.0.2.13 @nodes True:AddressAssigned"
+)
 
 func TestEachPortOnNodesHasOneService(t *testing.T) {
 	w := withNodePool(t)
@@ -71,6 +98,11 @@ func TestNodeThatIsNotReadyLeavesTheStatusUnlessItIsTheLast(t *testing.T) {
 	w.service("shop", onPort(80))
 	w.shows("shop", onBothNodes)
 	w.EditNode("n1", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionFalse })
+	w.nodeAt("n3", "192.0.2.13")  // its address shows that the controller has also seen the change of n1
+	w.shows("shop", onThreeNodes) // only the kubelet has failed
+	w.Delete("nodes", "", "n3")
+	w.Delete("speakers", "", "n3")
+	w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Gossip.Missing = []string{"n1"} })
 	w.shows("shop", "192.0.2.12 @nodes True:AddressAssigned")
 	w.Delete("nodes", "", "n2")
 	w.shows("shop", "192.0.2.11 @nodes True:AddressAssigned")
@@ -111,4 +143,103 @@ func TestServiceOfServiceLBGetsTheAddressesOfNodes(t *testing.T) {
 	kubetest.Eventually(t, "the Service has no address", func() bool {
 		return len(w.Service("web", "traefik").Status.LoadBalancer.Ingress) == 0
 	})
+}
+
+func TestPolicyLocalListsOnlyNodesWithAnEndpoint(t *testing.T) {
+	const (
+		onFirst  = "192.0.2.11 @nodes True:AddressAssigned"
+		onSecond = "192.0.2.12 @nodes True:AddressAssigned"
+	)
+	w := withNodePool(t)
+	stop := w.start("")
+	removeFirst := w.endpoint("shop", "n1")
+	w.service("shop", onPort(80), func(svc *corev1.Service) {
+		svc.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+		svc.Spec.Selector = map[string]string{"app": "shop"}
+	})
+	w.shows("shop", onFirst)
+	w.says("with a pod", "shop", "True Announced The nodes announce their own addresses")
+	w.hasCounts("nodes", "2 1 2 0", "none") // so that the pool cannot be deleted
+
+	stop()
+	removeFirst()
+	w.start("")
+	w.says("while the pod restarts", "shop", "False NoEndpoints The Service has no ready endpoint")
+	w.shows("shop", onFirst)
+
+	w.EditNode("n2", func(n *corev1.Node) { n.Annotations = map[string]string{cluster.AnnotationDrain: "true"} })
+	w.endpoint("shop", "n2")
+	w.shows("shop", onSecond) // a drained node is better than one without a pod
+	w.endpoint("shop", "n1")
+	w.shows("shop", onFirst)
+}
+
+func TestServiceKeepsTheAddressesOfNodesWhenItCannotGetMore(t *testing.T) {
+	w := withNodePool(t)
+	w.nodePool("secure", "443")
+	w.start("")
+	w.service("shop", onPort(80), fromPool("nodes"))
+	w.shows("shop", onBothNodes)
+	w.EditService("web", "shop", fromPool("secure"))
+	w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:PortNotAllowed")
+	w.EditService("web", "shop", wants(corev1.IPFamilyPolicyRequireDualStack, v4, v6))
+	w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:NoNodes")
+}
+
+func TestNoNewServiceGetsAddressesOfNodesWithIPVS(t *testing.T) {
+	w := withNodePool(t)
+	w.start("")
+	w.service("old", onPort(81))
+	w.shows("old", onBothNodes)
+	w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.IPVS = true })
+	w.hasCondition("the pool", w.poolConditions("nodes"), conditionAvailable, metav1.ConditionFalse, "ProxyUsesIPVS")
+	w.service("shop", onPort(80))
+	w.shows("shop", "False:ProxyUsesIPVS")
+	w.shows("old", onBothNodes)
+	w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.IPVS = false })
+	w.shows("shop", onBothNodes)
+}
+
+func TestStandbyRemovesADeadNodeWithoutALeader(t *testing.T) {
+	w := withNodePool(t)
+	w.nodeAt("n3", "192.0.2.13")
+	stop := w.start("")
+	w.service("shop", onPort(80))
+	w.shows("shop", onThreeNodes)
+	stop()
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	client := w.Client()
+	c := New(Options{
+		Client: client, Config: client.ConfigObjects(), Logger: log.NewNopLogger(), Registry: prometheus.NewRegistry(),
+	})
+	if err := c.Start(ctx); err != nil {
+		t.Fatal(err)
+	}
+	running.Go(func() { c.StandBy(ctx, func() bool { return false }) })
+	for _, witness := range []string{"n1", "n2"} {
+		w.EditSpeaker(witness, func(s *v1beta1.Speaker) {
+			s.Status.Gossip.Majority, s.Status.Unreachable = true, []v1beta1.UnreachableNode{{Node: "n3"}}
+		})
+	}
+	kubetest.Eventually(t, "n3 has left the status", func() bool {
+		return shownBy(w.Service("web", "shop")) == "192.0.2.11 and 192.0.2.12"
+	})
+
+	w.start("")
+	w.hasEvent("shop", corev1.EventTypeNormal, eventAddressReleased, "192.0.2.13 is removed")
+	w.shows("shop", onBothNodes)
+}
+
+func TestEgressWithAddressesOfNodesIsReported(t *testing.T) {
+	w := withNodePool(t)
+	w.start("")
+	w.service("shop", onPort(80), func(svc *corev1.Service) {
+		svc.Annotations = map[string]string{service.AnnotationEgress: "Preferred"}
+	})
+	conditions := func() []metav1.Condition { return w.Service("web", "shop").Status.Conditions }
+	w.hasCondition("shop", conditions, service.ConditionEgress, metav1.ConditionFalse, service.ReasonEgressIncomplete)
 }

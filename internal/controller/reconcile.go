@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/go-kit/log/level"
@@ -9,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube"
 )
 
@@ -62,11 +64,11 @@ func (c *Controller) updateNode(key types.NamespacedName) {
 	} else {
 		c.state.updateNode(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: key.Name}})
 	}
-	if c.config.followsNodes() {
+	if c.config.followsNodes() || slices.ContainsFunc(c.config.accepted, config.Pool.OnNodes) {
 		c.reviewSoon()
 	}
 	if c.speakers != nil {
-		c.speakers.updateStates()
+		c.updateSpeakers()
 		c.speakers.recheckNode(key.Name)
 	}
 }

@@ -6,9 +6,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/reports"
@@ -27,6 +30,10 @@ type Cluster struct {
 	APIServers []netip.Addr // addresses of the API servers
 	Speakers   []v1beta1.Speaker
 	Services   []corev1.Service
+
+	// Only pools with addresses of nodes depend on these.
+	EndpointSlices   []discoveryv1.EndpointSlice
+	Removed, Drained []string // nodes that are assumed to be so
 }
 
 // NewSurvey computes the assignments of a controller of this class (see service.Of). cfg must have been made from r.
@@ -42,12 +49,12 @@ func NewSurvey(class string, cfg *config.Config, r config.Resources, cluster Clu
 		}
 	}
 	var subnets []netip.Prefix
-	var speakers []*v1beta1.Speaker
 	for i := range cluster.Speakers {
 		subnets = append(subnets, subnetsOf(&cluster.Speakers[i])...)
-		speakers = append(speakers, &cluster.Speakers[i])
 	}
-	b.nodePools.setDead(deadNodes(speakers))
+	if slices.ContainsFunc(cfg.Pools, config.Pool.OnNodes) {
+		b.nodePools.survey(cluster)
+	}
 	b.updateSubnets(subnets)
 	b.updateAPIServers(cluster.APIServers)
 	all := make([]*corev1.Service, len(cluster.Services))
@@ -59,6 +66,25 @@ func NewSurvey(class string, cfg *config.Config, r config.Resources, cluster Clu
 	b.updatePools(config.WithPrefixes(poolsInForce(cfg, r.Pools), prefixes.Current()))
 	b.start(all, time.Time{})
 	return Survey{b}
+}
+
+// survey reads the Speakers and endpoints of a cluster whose Nodes are known, and applies its assumptions.
+func (p *nodePools) survey(c Cluster) {
+	var speakers []*v1beta1.Speaker
+	for i := range c.Speakers {
+		speakers = append(speakers, &c.Speakers[i])
+	}
+	p.setSpeakers(speakers, reports.SpeakersOf(speakers, func(name string) bool { return !p.nodes[name].notReady }))
+	endpoints := cluster.EndpointsByService(c.EndpointSlices)
+	p.endpoints = func(key types.NamespacedName) []cluster.Endpoints { return endpoints[key] }
+	for _, name := range c.Drained {
+		n := p.nodes[name]
+		n.leaving = true
+		p.nodes[name] = n
+	}
+	for _, name := range c.Removed {
+		delete(p.nodes, name)
+	}
 }
 
 // prefixesIn returns the prefixes that pools have or would have in a cluster.
@@ -97,6 +123,23 @@ func (s Survey) Holding(key types.NamespacedName) ([]ipam.Lease, *service.Refusa
 func (s Survey) OnNodes(key types.NamespacedName) bool {
 	e := s.state.services[key]
 	return e != nil && e.nodePool != ""
+}
+
+// ServedOnNodes returns the Services that would answer at each address of a node, sorted.
+func (s Survey) ServedOnNodes() map[netip.Addr][]string {
+	out := map[netip.Addr][]string{}
+	for key, e := range s.state.services {
+		if e.nodePool == "" || e.announced != nil && e.announced.Status == metav1.ConditionFalse {
+			continue
+		}
+		for _, l := range e.leases {
+			out[l.Addr] = append(out[l.Addr], key.String())
+		}
+	}
+	for _, services := range out {
+		slices.Sort(services)
+	}
+	return out
 }
 
 // Considered returns what each pool could assign to a Service.

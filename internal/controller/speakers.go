@@ -40,10 +40,9 @@ type speakers struct {
 
 	unsettledDelay time.Duration // unsettledDelay, shorter in tests
 
-	queue       *queue
-	states      map[string]reports.State // of the speakers by node; nil until updateStates
-	unreachable map[string][]string      // see reports.Speakers
-	due         fifo                     // Services to check
+	queue  *queue
+	states map[string]reports.State // of the speakers by node; nil until setStates
+	due    fifo                     // Services to check
 	// Services to write. Those whose status changes or is new come before those where only the message changes.
 	urgent, other fifo
 }
@@ -281,17 +280,21 @@ func (s *speakers) all() (all []*v1beta1.Speaker) {
 	return all
 }
 
-// updateStates evaluates the Speakers, and rechecks the Services of each speaker whose announcements are now in force, or no longer.
-func (s *speakers) updateStates() {
+// evaluate returns what the Speakers say together. It reads only caches.
+func (s *speakers) evaluate() reports.Speakers {
+	return reports.SpeakersOf(s.all(), func(name string) bool {
+		node, _, _ := s.nodes.GetStore().GetByKey(name)
+		return nodeReady(node)
+	})
+}
+
+// setStates sets the states of the speakers, and rechecks the Services of each one whose state has changed.
+func (s *speakers) setStates(states map[string]reports.State) {
 	if !s.synced() {
 		return
 	}
 	before := s.states
-	now := reports.SpeakersOf(s.all(), func(name string) bool {
-		node, _, _ := s.nodes.GetStore().GetByKey(name)
-		return nodeReady(node)
-	})
-	s.states, s.unreachable = now.States, now.Unreachable
+	s.states = states
 	if before == nil {
 		return // every Service is checked when a controller starts
 	}

@@ -194,7 +194,7 @@ func (b *state) addService(svc *corev1.Service, now time.Time) *serviceState {
 	for _, h := range service.OnNodes(svc) {
 		e.nodePool, e.leases = h.Pool, append(e.leases, ipam.Lease{Addr: h.Addr, Pool: h.Pool})
 	}
-	if shown := service.Announced(svc); shown != nil && b.hasSpeakers {
+	if shown := service.Announced(svc); shown != nil && (b.hasSpeakers || e.nodePool != "") {
 		e.announced = shown.DeepCopy() // until speakers report a change
 	}
 	if shown := service.Reachable(svc); shown != nil && b.hasSpeakers {
@@ -272,9 +272,11 @@ func (b *state) allocate(e *serviceState) {
 
 // applyResult applies the result of a Service's request.
 func (b *state) applyResult(e *serviceState, r ipam.Result) {
-	if b.staysOnNodes(e, r) {
+	if len(r.Leases) == 0 && b.stayOnNodes(e) {
+		e.refusal = r.Refusal
 		return
 	}
+	b.nodePools.leave(e)
 	b.notePassed(e, r.Leases)
 	e.setLeases(append(r.Leases, b.earlier(e)...), r.Refusal)
 }
@@ -449,12 +451,7 @@ func (b *state) takeChanged() []types.NamespacedName {
 }
 
 func shows(svc *corev1.Service, addr netip.Addr) bool {
-	return slices.ContainsFunc(allShown(svc), func(h service.Held) bool { return h.Addr == addr })
-}
-
-// allShown returns the addresses in a Service's status, including those of nodes.
-func allShown(svc *corev1.Service) []service.Held {
-	return append(service.HeldBy(svc), service.OnNodes(svc)...)
+	return slices.ContainsFunc(service.Listed(svc), func(h service.Held) bool { return h.Addr == addr })
 }
 
 // showsOurs reports whether a Service has addresses that Herald wrote.

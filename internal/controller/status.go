@@ -43,7 +43,7 @@ func (c *Controller) review() {
 		status := statusOf(o.kind, problems, counts[o.GetName()], reserved[o.GetName()])
 		status.Leases = c.leaseStatus(o)
 		if pool := c.state.alloc.Pool(o.GetName()); o.kind == config.KindIPAddressPool && pool != nil && pool.Nodes != nil {
-			status.Conditions[1] = c.state.nodePools.condition(pool)
+			c.state.setNodePoolStatus(pool, &status)
 		}
 		c.config.want[s] = status
 	}

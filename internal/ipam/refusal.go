@@ -53,6 +53,8 @@ const (
 	PortInUse service.Reason = "PortInUse"
 	// NoNodes means that no selected node has an address for the Service.
 	NoNodes service.Reason = "NoNodes"
+	// ProxyUsesIPVS means that the addresses of nodes in a Service would cut nodes off from each other.
+	ProxyUsesIPVS service.Reason = "ProxyUsesIPVS"
 )
 
 // Additional reasons of an Unseated address.

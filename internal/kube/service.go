@@ -179,6 +179,22 @@ func (c *Client) PatchService(ctx context.Context, key types.NamespacedName, pat
 	return trimService(&svc), nil
 }
 
+// PatchIngress sets only the addresses in the status of a Service. It fails if the Service has changed since svc.
+func (c *Client) PatchIngress(ctx context.Context, svc *corev1.Service, addresses []netip.Addr) error {
+	key := types.NamespacedName{Namespace: svc.Namespace, Name: svc.Name}
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"resourceVersion": svc.ResourceVersion},
+		"status":   map[string]any{"loadBalancer": map[string]any{"ingress": ingress(addresses)}},
+	})
+	if err != nil {
+		return fmt.Errorf("make the status patch of Service %s: %w", key, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, WriteTimeout)
+	defer cancel()
+	_, err = c.PatchService(ctx, key, patch)
+	return err
+}
+
 // GetService reads a Service of any type from the API server.
 func (c *Client) GetService(ctx context.Context, key types.NamespacedName) (*corev1.Service, error) {
 	var svc corev1.Service

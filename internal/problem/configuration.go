@@ -61,7 +61,11 @@ var PoolUnavailable = declareReasons(Problem{
 	{"PoolDraining", "the pool is draining",
 		"delete the pool when no Service has its addresses, or set spec.drain: false"},
 	{"PrefixUnknown", "the pool has the prefix of the nodes, and no node has reported one", checkPrefixes},
+	{"NoNodes", "the pool selects no node that has an address", ""},
+	{"ProxyUsesIPVS", proxyUsesIPVS, ""},
 })
+
+const proxyUsesIPVS = "the pool has the addresses of nodes, with which kube-proxy in IPVS mode would cut nodes off"
 
 // The problems of pools that only heraldctl finds.
 var (

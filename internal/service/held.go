@@ -45,6 +45,9 @@ func OnNodes(svc *corev1.Service) []Held {
 	return AllocationOf(svc).OnNodes
 }
 
+// Listed returns the addresses of HeldBy and OnNodes.
+func Listed(svc *corev1.Service) []Held { return append(HeldBy(svc), OnNodes(svc)...) }
+
 // GivenTo returns the addresses in a Service's status that Herald assigned.
 func GivenTo(svc *corev1.Service) []Held {
 	return slices.DeleteFunc(HeldBy(svc), func(h Held) bool { return !h.Given })

@@ -45,6 +45,7 @@ type kernelPart struct {
 	full     int                    // the size of the kernel's connection tracking table if it is full, else 0
 	wasFull  time.Time              // when it was last found full
 	bridged  string                 // see filteredGuests
+	ipvs     bool                   // kube-proxy uses IPVS
 	v4, v6   routing
 
 	tableFull func() (limit int, full bool)
@@ -54,7 +55,10 @@ type kernelPart struct {
 func newKernel(base basePart, reg prometheus.Registerer) *kernelPart {
 	gauge := registry.Factory{Registerer: reg}.Gauge("herald_layer2_kernel_addresses",
 		"Addresses of Services for which this node's kernel itself answers, because they are bound to an interface.")
-	return &kernelPart{basePart: base, gauge: gauge, tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks}
+	return &kernelPart{
+		basePart: base, gauge: gauge, tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks,
+		ipvs: kubeproxy.UsesIPVS(), // the controller assigns addresses as soon as it has the first status
+	}
 }
 
 func (k *kernelPart) update(c *changes) time.Time {
@@ -66,6 +70,7 @@ func (k *kernelPart) update(c *changes) time.Time {
 	}
 	if c.now.Sub(k.checked) >= k.dropsInterval() {
 		k.checked = c.now
+		k.ipvs = kubeproxy.UsesIPVS()
 		k.updateDrops()
 		k.published.dropped = k.dropped()
 	}
@@ -74,6 +79,7 @@ func (k *kernelPart) update(c *changes) time.Time {
 
 // addStatus adds for which addresses the kernel answers, and which packets it drops.
 func (k *kernelPart) addStatus(s *v1beta1.SpeakerStatus) {
+	s.IPVS = k.ipvs
 	for _, a := range k.kernel[:min(len(k.kernel), mostListed)] {
 		one := v1beta1.KernelAddress{Address: a.Addr.String(), Bound: a.Bound, Interface: a.Interface}
 		s.KernelAddresses = append(s.KernelAddresses, one)

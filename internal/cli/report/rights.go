@@ -3,6 +3,7 @@ package report
 import (
 	"slices"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/kube"
 )
 
@@ -42,6 +43,9 @@ func (s *Snapshot) RequiredRights() []Right {
 	add(controller, herald, false, "", follow, "speakers", "announcementslices")
 	add(controller, herald, false, "", []string{"list", "watch", "create", "update"}, "nodesummaries")
 	add(controller, "", false, "", follow, "nodes")
+	if slices.ContainsFunc(s.Resources.Pools, func(p *v1beta1.IPAddressPool) bool { return p.Spec.Nodes != nil }) {
+		add(controller, "discovery.k8s.io", false, "", follow, "endpointslices")
+	}
 	if s.deadNodesPercent() > 0 {
 		add(controller, "", false, "", []string{"list"}, "pods")
 		add(controller, "", false, "", patch, "pods/status")

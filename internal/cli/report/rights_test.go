@@ -8,6 +8,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
+
+	"heraldlb.io/herald/api/v1beta1"
 )
 
 func TestRequiredRightsMatchTheManifests(t *testing.T) {
@@ -18,6 +20,7 @@ func TestRequiredRightsMatchTheManifests(t *testing.T) {
 				t.Fatal(err)
 			}
 			var s Snapshot
+			s.Resources.Pools = []*v1beta1.IPAddressPool{{Spec: v1beta1.IPAddressPoolSpec{Nodes: &v1beta1.PoolNodes{}}}}
 			granted := map[Right]bool{}
 			for document := range strings.SplitSeq(string(text), "\n---\n") {
 				read := func(into any) {

@@ -34,11 +34,7 @@ func (s *Snapshot) scene(cfg *config.Config) planner.Scene {
 // served returns the Services with these endpoints, as the speakers read them.
 func (s *Snapshot) served(all []discoveryv1.EndpointSlice) map[types.NamespacedName]cluster.Service {
 	observes := slices.ContainsFunc(s.Speakers, func(sp v1beta1.Speaker) bool { return sp.Status.Observing })
-	endpoints := map[types.NamespacedName][]cluster.Endpoints{}
-	for i := range all {
-		e := cluster.EndpointsOf(&all[i], "")
-		endpoints[e.Service] = append(endpoints[e.Service], e)
-	}
+	endpoints := cluster.EndpointsByService(all)
 	out := map[types.NamespacedName]cluster.Service{}
 	for i := range s.Services {
 		key := types.NamespacedName{Namespace: s.Services[i].Namespace, Name: s.Services[i].Name}

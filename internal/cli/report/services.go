@@ -48,7 +48,7 @@ func (c *counter) count(svc *corev1.Service) {
 	name, before := serviceObject(svc).key(), len(c.waiting)
 	held := c.addresses(svc)
 	if len(service.OnNodes(svc)) > 0 {
-		c.Services.Announced++ // by the nodes' kernels
+		c.countOnNodes(svc)
 		return
 	}
 	if !c.observes && lacksLease(svc) {

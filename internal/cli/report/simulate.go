@@ -91,16 +91,26 @@ func Simulate(s *Snapshot, c Change) Simulation {
 	before := planner.Survey(scene)
 	endpoints := withoutNodes(s.EndpointSlices, c.Without)
 	scene.Services = s.served(endpoints)
+	applied := s.Resources
 	if c.Apply != nil {
-		applied := s.applied(*c.Apply)
+		applied = s.applied(*c.Apply)
 		next, faults := memory.New(applied)
 		for _, p := range faults {
 			if !slices.Contains(problems, p) {
 				out.Refused = append(out.Refused, invalidObject(p))
 			}
 		}
-		out.Services = s.readdress(scene.Services, cfg, next, applied)
 		scene.Config = next
+	}
+	if c.Apply != nil || slices.ContainsFunc(cfg.Pools, config.Pool.OnNodes) {
+		changed := s.cluster()
+		changed.EndpointSlices, changed.Removed, changed.Drained = endpoints, c.Without, c.Drain
+		now := controller.NewSurvey(s.Class, cfg, s.Resources, s.cluster())
+		then := controller.NewSurvey(s.Class, scene.Config, applied, changed)
+		out.compareOnNodes(now, then)
+		if c.Apply != nil {
+			out.Services = readdress(scene.Services, now, then)
+		}
 	}
 	scene.Members = slices.DeleteFunc(scene.Members, func(m network.Member) bool { return slices.Contains(c.Without, m.Node) })
 	out.Endpoints = readyEndpoints(s.EndpointSlices)
@@ -281,9 +291,7 @@ func merge[T metav1.Object](s *Snapshot, old, changed []T) []T {
 }
 
 // readdress gives Services the addresses that they would have with another configuration, and returns the changes.
-func (s *Snapshot) readdress(services map[types.NamespacedName]cluster.Service, cfg, next *config.Config, applied config.Resources) []Readdressing {
-	now := controller.NewSurvey(s.Class, cfg, s.Resources, s.cluster())
-	then := controller.NewSurvey(s.Class, next, applied, s.cluster())
+func readdress(services map[types.NamespacedName]cluster.Service, now, then controller.Survey) []Readdressing {
 	changes := []Readdressing{}
 	for key, svc := range services {
 		was, _ := now.Holding(key)

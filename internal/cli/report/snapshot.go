@@ -72,7 +72,10 @@ type Workload struct {
 
 func (s *Snapshot) cluster() controller.Cluster {
 	services := slices.Concat(s.Services, s.ExternalIPs)
-	return controller.Cluster{Namespaces: s.Namespaces, Nodes: s.Nodes, APIServers: s.APIServers, Speakers: s.Speakers, Services: services}
+	return controller.Cluster{
+		Namespaces: s.Namespaces, Nodes: s.Nodes, APIServers: s.APIServers, Speakers: s.Speakers,
+		Services: services, EndpointSlices: s.EndpointSlices,
+	}
 }
 
 // Input is a part of a Snapshot. Its text is for people.

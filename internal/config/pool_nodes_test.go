@@ -1,0 +1,60 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func TestPoolWithAddressesOfNodes(t *testing.T) {
+	for spec, want := range map[string]string{
+		`{nodes: {ports: ["80", "8000-8999"]}}`:            "",
+		`{nodes: {}}`:                                      "spec.nodes.ports InvalidValue",
+		`{nodes: {ports: ["80", "443-80"]}}`:               "spec.nodes.ports[1] InvalidValue",
+		`{nodes: {ports: ["65536"]}}`:                      "spec.nodes.ports[0] InvalidValue",
+		`{nodes: {ports: ["80"], addressType: Hostname}}`:  "spec.nodes.addressType InvalidValue",
+		`{nodes: {ports: ["80"]}, addresses: [192.0.2.1]}`: "spec.nodes ConflictingFields",
+	} {
+		r, problems := ParseFiles(documentsOf("IPAddressPool " + spec))
+		_, more := New(r)
+		var got []string
+		for _, p := range append(problems, more...) {
+			got = append(got, p.Field+" "+p.Reason)
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("%s: the problems are %q, want %q", spec, got, want)
+		}
+	}
+}
+
+// An entry is accepted only in its usual spelling.
+func FuzzParsePorts(f *testing.F) {
+	for _, entry := range []string{"80", "1-65535", "", "-", "80-", "0", "080", "+80", "1-2-3", " 80"} {
+		f.Add(entry)
+	}
+	f.Fuzz(func(t *testing.T, entry string) {
+		r, ok := parsePorts(entry)
+		usual := entry == fmt.Sprintf("%d-%d", r.first, r.last) || r.first == r.last && entry == strconv.Itoa(int(r.first))
+		if valid := usual && 1 <= r.first && r.first <= r.last && r.last <= 65535; ok != valid {
+			t.Errorf("%q is %v, %t", entry, r, ok)
+		}
+	})
+}
+
+func TestAdmissionPolicyHasTheReservedPorts(t *testing.T) {
+	const file = "../../config/rbac/reserved-ports.yaml"
+	policy, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ranges []string
+	for _, r := range reservedPorts {
+		ranges = append(ranges, fmt.Sprintf("[%d, %d]", r.first, r.last))
+	}
+	want := "[" + strings.Join(ranges, ", ") + "]"
+	if !strings.Contains(strings.Join(strings.Fields(string(policy)), " "), want) {
+		t.Errorf("%s does not have the list %s", file, want)
+	}
+}
