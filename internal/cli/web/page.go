@@ -174,7 +174,7 @@ func healthy(known bool) string {
 func contentOf(s *report.Snapshot, v View) content {
 	c := content{View: v, Now: s.Now, Status: report.StatusOf(s)}
 	c.Unread = report.Together(c.Status.Unread)
-	all := report.Announcements(s, report.Filter{})
+	all := slices.Concat(report.Announcements(s, report.Filter{}), report.OnNodes(s))
 	owns, routes := map[string][]report.Announcement{}, map[string]int{}
 	search := strings.ToLower(v.Search)
 	c.addWaiting(all, search)
@@ -184,7 +184,7 @@ func contentOf(s *report.Snapshot, v View) content {
 		case a.Role != v1beta1.RoleOwner:
 		case a.Protocol == v1beta1.ProtocolL2:
 			owns[a.Node] = append(owns[a.Node], a)
-		default:
+		case a.Protocol == v1beta1.ProtocolBGP:
 			routes[a.Node]++
 		}
 		if matches(search, a.Address, a.Service, a.Node) {

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"net/netip"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -8,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/internal/cli/report"
+	"heraldlb.io/herald/internal/service"
 )
 
 // Whoever can write events in one namespace cannot add them to the history of an address in another.
@@ -24,5 +27,21 @@ func TestHistoryOmitsEventsOfOtherServices(t *testing.T) {
 		if len(c.History) != 1 || c.History[0].Name != "shop/front" {
 			t.Errorf("%+v: %+v, want the event of its own Service", v, c.History)
 		}
+	}
+}
+
+func TestPageListsTheAddressesOfNodes(t *testing.T) {
+	node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node.Status.Addresses = []corev1.NodeAddress{{Address: "192.0.2.11"}}
+	svc := corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "front"}}
+	held := []service.Held{{Addr: netip.MustParseAddr("192.0.2.11"), Pool: "nodes"}}
+	svc.Status.Conditions = []metav1.Condition{{
+		Type: service.ConditionAllocated, Status: metav1.ConditionTrue, Message: service.OnNodesMessage(held, nil, nil),
+	}}
+	s := &report.Snapshot{Services: []corev1.Service{svc}, Nodes: []corev1.Node{node}}
+	parts, err := contentOf(s, View{}).render()
+	const want = "<td>192.0.2.11</td><td>shop/front</td><td>n1</td><td>the node itself"
+	if err != nil || !strings.Contains(parts["addresses"], want) {
+		t.Errorf("%s, %v; want a row with %s", parts["addresses"], err, want)
 	}
 }
