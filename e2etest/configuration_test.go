@@ -136,8 +136,11 @@ func TestPoolInUseIsNotDeleted(t *testing.T) {
 
 func TestEditTakesNoPortFromSSH(t *testing.T) {
 	apply(t, poolManifest("on-nodes", `nodes: {ports: ["1-9999"]}`))
-	onNodes := serviceFromPool(t, "on-nodes", "on-nodes")
-	reachable(t, "client", addresses(onNodes)[0])
+	onNodes := app.Service{
+		Name: "on-nodes", Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": "on-nodes"},
+	}
+	apply(t, onNodes.Manifest())
+	reachable(t, "client", cluster.Host("n1").IPv4)
 	elsewhere := service(t, app.Service{Name: "elsewhere"})
 	addPort := func(name string, port int) error {
 		patch := fmt.Appendf(nil, `{"spec": {"ports": [{"name": "added", "port": %d}]}}`, port)
