@@ -60,7 +60,7 @@ spec:
           periodSeconds: 10
           timeoutSeconds: 5
         resources:
-          requests: {cpu: 10m, memory: 16Mi}
+          requests: {cpu: 50m, memory: 16Mi}
           limits: {memory: 128Mi}
         securityContext:
           allowPrivilegeEscalation: false

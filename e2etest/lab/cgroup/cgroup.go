@@ -86,6 +86,24 @@ func (h Hierarchies) Make(group string) error {
 	return nil
 }
 
+// SetCPUWeight gives the group as much of a busy machine's CPU time as n groups with the default weight get together.
+func (h Hierarchies) SetCPUWeight(group string, n int) error {
+	file, defaultWeight := "cpu.shares", 1024
+	if h.unified {
+		file, defaultWeight = "cpu.weight", 100
+	}
+	for _, root := range h.dirs {
+		path := filepath.Join(root, group, file)
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			continue // another controller's hierarchy
+		}
+		if err := os.WriteFile(path, fmt.Append(nil, n*defaultWeight), 0o644); err != nil {
+			return fmt.Errorf("cgroup %s: %w", group, err)
+		}
+	}
+	return nil
+}
+
 // delegate makes all controllers of a v2 group available to its children.
 func delegate(dir string) error {
 	controllers, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))

@@ -99,6 +99,26 @@ func TestMakeDelegatesControllersOfV2(t *testing.T) {
 	}
 }
 
+func TestCPUWeightIsAMultipleOfTheDefault(t *testing.T) {
+	v1 := tree(t, map[string]string{"cpu/cgroup.procs": "", "cpu/lab/cpu.shares": "1024", "memory/cgroup.procs": ""})
+	v2 := tree(t, map[string]string{"cgroup.controllers": "cpu", "lab/cpu.weight": "100"})
+	for _, tc := range []struct{ root, file, want string }{
+		{v1, "cpu/lab/cpu.shares", "3072"},
+		{v2, "lab/cpu.weight", "300"},
+	} {
+		h, err := Find(tc.root)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := h.SetCPUWeight("lab", 3); err != nil {
+			t.Fatal(err)
+		}
+		if got := read(t, tc.root, tc.file); got != tc.want {
+			t.Errorf("%s is %s, want %s", tc.file, got, tc.want)
+		}
+	}
+}
+
 func TestFindFailsWithoutCgroups(t *testing.T) {
 	if _, err := Find(t.TempDir()); err == nil {
 		t.Error("accepted")
