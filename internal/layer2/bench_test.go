@@ -166,7 +166,7 @@ func BenchmarkInterfaces(b *testing.B) {
 	})
 	b.Run("kernel", func(b *testing.B) {
 		for b.Loop() {
-			a.KernelAddresses(func(netip.Addr) bool { return true })
+			a.KernelAddresses(func(netip.Addr) bool { return true }, everywhere)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // KernelAddress is an address of a Service for which this node's kernel answers itself, because the address is
@@ -16,51 +17,68 @@ import (
 type KernelAddress struct {
 	Addr      netip.Addr
 	Bound     string // the interface on which it is configured
-	Interface string // an interface on which the kernel answers for it
+	Interface string // an interface on which the kernel answers clients for it
 }
 
-// KernelAddresses returns the addresses for which ours returns true and the node's kernel answers on an interface of
-// Interfaces, sorted. Changed is signaled when the result may be different, unless only arp_ignore has changed.
-func (a *Announcer) KernelAddresses(ours func(netip.Addr) bool) []KernelAddress {
+// KernelAddresses returns the addresses for which ours returns true and the node's kernel answers clients, sorted. Clients
+// ask on the interfaces with the subnet of an address, and on those for which clients returns true. Changed is signaled
+// when the result may be different, unless only arp_ignore has changed.
+func (a *Announcer) KernelAddresses(ours func(netip.Addr) bool, clients func(Interface) bool) []KernelAddress {
 	a.mu.Lock()
 	interfaces, published := a.interfaces, a.published // replaced, never changed
 	a.mu.Unlock()
 
-	var ignore []int // by published interface
-	answers := func(addr netip.Addr, holder string) (ifname string, ok bool) {
-		for n, i := range published {
-			if ignore == nil { // read only if needed: most nodes have no such address
-				for _, i := range published {
-					ignore = append(ignore, setting(sysctls, i.Name, "arp_ignore"))
-				}
-			}
-			if kernelAnswers(addr, holder == i.Name, ignore[n]) {
-				return i.Name, true
-			}
+	links := sync.OnceValue(func() (all []kernelLink) { // read only if needed: most nodes have no such address
+		for _, i := range published {
+			all = append(all, kernelLink{Interface: i, ignore: setting(sysctls, i.Name, "arp_ignore"), clients: clients(i)})
 		}
-		return "", false
-	}
+		return all
+	})
 	found := map[netip.Addr]KernelAddress{}
 	for index, count := range a.node.addresses.Count() {
-		holder := interfaces[index].Name
-		if count > manyAddresses { // the interface of IPVS; with strict ARP, the kernel answers for none of its addresses
-			_, four := answers(netip.IPv4Unspecified(), holder)
-			_, six := answers(netip.IPv6Unspecified(), holder)
-			if !four && !six {
-				continue
-			}
+		bound := interfaces[index].Name
+		if bound == "" { // a new interface, which is about to be listed
+			continue
+		}
+		answersAny := func(l kernelLink) bool {
+			return l.Name == bound || kernelAnswers(netip.IPv4Unspecified(), false, l.ignore)
+		}
+		if count > manyAddresses && !slices.ContainsFunc(links(), answersAny) { // the interface of IPVS, with strict ARP
+			continue
 		}
 		for _, p := range a.node.addresses.Of(index) {
 			addr := p.Addr()
-			if known, ok := found[addr]; !ours(addr) || ok && known.Bound < holder {
+			if known, ok := found[addr]; !ours(addr) || ok && known.Bound < bound {
 				continue
 			}
-			if ifname, ok := answers(addr, holder); ok {
-				found[addr] = KernelAddress{Addr: addr, Bound: holder, Interface: ifname}
+			if ifname := answeringInterface(links(), addr, bound); ifname != "" {
+				found[addr] = KernelAddress{Addr: addr, Bound: bound, Interface: ifname}
 			}
 		}
 	}
 	return slices.SortedFunc(maps.Values(found), func(x, y KernelAddress) int { return x.Addr.Compare(y.Addr) })
+}
+
+// kernelLink is an interface on which the kernel may answer.
+type kernelLink struct {
+	Interface
+	ignore  int  // its arp_ignore
+	clients bool // they may also ask for addresses outside its subnets
+}
+
+// answeringInterface returns an interface on which the kernel answers clients for a configured address, or "". It prefers
+// one with the subnet of the address.
+func answeringInterface(links []kernelLink, addr netip.Addr, bound string) (name string) {
+	for _, l := range links {
+		switch {
+		case !kernelAnswers(addr, l.Name == bound, l.ignore):
+		case slices.ContainsFunc(l.Subnets, func(p netip.Prefix) bool { return p.Contains(addr) }):
+			return l.Name
+		case l.clients && name == "":
+			name = l.Name
+		}
+	}
+	return name
 }
 
 // manyAddresses is the number of addresses on an interface above which it is cheaper to read all sysctls first.

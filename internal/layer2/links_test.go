@@ -236,11 +236,33 @@ func TestLastStateAfterABurstOfInterfaceEventsCounts(t *testing.T) {
 		check(t, netlink.AddrAdd(dummy, nettest.Address(t, last.String()+"/32")))
 	}
 	eventually(t, "the last address is known", func() bool {
-		return len(a.KernelAddresses(func(addr netip.Addr) bool { return addr == last })) == 1
+		return len(a.KernelAddresses(func(addr netip.Addr) bool { return addr == last }, everywhere)) == 1
 	})
 	a.Set(onSubnet("192.0.2.100"))
 	if mac := n.resolve("192.0.2.100"); !bytes.Equal(mac, ourMAC) {
 		t.Errorf("the address is at %v, want %v", mac, ourMAC)
+	}
+}
+
+func everywhere(Interface) bool { return true }
+
+func TestKernelAnswersOnTheInterfaceOfClients(t *testing.T) {
+	link := func(name, subnet string, ignore int, clients bool) kernelLink {
+		return kernelLink{Interface{Name: name, Subnets: []netip.Prefix{netip.MustParsePrefix(subnet)}}, ignore, clients}
+	}
+	pods, guests := link("cni0", "10.244.1.0/24", 0, false), link("dmz0", "198.51.100.0/24", 0, true)
+	for _, c := range []struct {
+		story string
+		links []kernelLink
+		want  string
+	}{
+		{"the subnet of the address comes first", []kernelLink{pods, guests, link("eth0", "192.0.2.0/24", 0, false)}, "eth0"},
+		{"an advertisement names an interface with another subnet", []kernelLink{pods, guests}, "dmz0"},
+		{"strict ARP on the clients' interface is enough", []kernelLink{pods, link("eth0", "192.0.2.0/24", 1, true)}, ""},
+	} {
+		if got := answeringInterface(c.links, netip.MustParseAddr("192.0.2.100"), "kube-ipvs0"); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.story, got, c.want)
+		}
 	}
 }
 
@@ -252,7 +274,7 @@ func TestKernelAddresses(t *testing.T) {
 	a.Set(onSubnet("192.0.2.100", "2001:db8::100"))
 	found := func() string {
 		var out []string
-		for _, k := range a.KernelAddresses(func(addr netip.Addr) bool { return slices.Contains(vips, addr) }) {
+		for _, k := range a.KernelAddresses(func(addr netip.Addr) bool { return slices.Contains(vips, addr) }, everywhere) {
 			out = append(out, fmt.Sprintf("%s at %s on %s", k.Addr, k.Bound, k.Interface))
 		}
 		return strings.Join(out, "; ")

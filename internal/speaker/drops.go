@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	// dropsInterval is how often the loop checks whether the kernel drops packets of clients. The kernel sends no notification of it.
+	// dropsInterval is how often the loop checks whether the kernel drops packets of clients, or answers for addresses of Services.
+	// The kernel sends no notification when the sysctls for that change.
 	dropsInterval = 10 * time.Second
 	// steeredDropsInterval is the same on a node that steers, where the result moves connections. It is less than
 	// cluster.CommonFault, so that a fault of all nodes moves no address.
@@ -65,10 +66,11 @@ func (k *kernelPart) update(c *changes) time.Time {
 	if !c.joined {
 		return time.Time{}
 	}
-	if c.links || len(c.Services) > 0 {
+	due := c.now.Sub(k.checked) >= k.dropsInterval()
+	if due || c.links || len(c.Services) > 0 {
 		k.updateKernelAddresses()
 	}
-	if c.now.Sub(k.checked) >= k.dropsInterval() {
+	if due {
 		k.checked = c.now
 		k.ipvs = kubeproxy.UsesIPVS()
 		k.updateDrops()
@@ -237,7 +239,12 @@ const eventKernelAnswers = "KernelAnswers"
 // when there are first some.
 func (k *kernelPart) updateKernelAddresses() {
 	before := len(k.kernel)
-	k.kernel = k.announcer.KernelAddresses(func(addr netip.Addr) bool { return len(k.state.Holders[addr]) > 0 })
+	ours := func(addr netip.Addr) bool { return len(k.state.Holders[addr]) > 0 }
+	// Advertisements for other nodes count too: this kernel would take their clients.
+	clients := func(i layer2.Interface) bool {
+		return isUsed(k.state.Config.L2Advertisements, k.state.Config, i) || k.routerOn(i)
+	}
+	k.kernel = k.announcer.KernelAddresses(ours, clients)
 	k.gauge.Set(float64(len(k.kernel)))
 	n, known := k.state.Nodes[k.node]
 	if before > 0 || len(k.kernel) == 0 || !known {

@@ -16,7 +16,7 @@ type stuckDriver struct {
 	released chan struct{}
 }
 
-func (d stuckDriver) KernelAddresses(func(netip.Addr) bool) []layer2.KernelAddress {
+func (d stuckDriver) KernelAddresses(func(netip.Addr) bool, func(layer2.Interface) bool) []layer2.KernelAddress {
 	<-d.released
 	return nil
 }

@@ -266,6 +266,22 @@ func TestTheLoopReports(t *testing.T) {
 			t.Errorf("it goes on to say %+v", c)
 		}
 	})
+	run("the report follows strict ARP, of which the kernel sends no notification", func(t *testing.T, w *world, r *shownReport) {
+		w.ring.become(nil, n2)
+		w.serve("shop", local("n2", "192.0.2.100"))
+		w.announces("another node's address", "")
+		answers := []layer2.KernelAddress{{Addr: netip.MustParseAddr("192.0.2.100"), Bound: "kube-ipvs0", Interface: "eth0"}}
+		for _, want := range [][]layer2.KernelAddress{answers, nil} {
+			w.driver.mu.Lock()
+			w.driver.kernel = want
+			w.driver.mu.Unlock()
+			time.Sleep(dropsInterval)
+			synctest.Wait()
+			if got := r.status.KernelAddresses; len(got) != len(want) {
+				t.Errorf("status lists %v, want %v", got, want)
+			}
+		}
+	})
 	run("a kernel that answers for Services is reported once, on the Node", func(t *testing.T, w *world, r *shownReport) {
 		w.ring.become(nil, n2)
 		w.serve("shop", local("n2", "192.0.2.100"))
