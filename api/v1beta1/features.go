@@ -58,7 +58,7 @@ const (
 	ReasonDisabled               = "Disabled"               // the container runs with --steer-connections=false or --return-path=false
 	ReasonContainerNotAnswering  = "ContainerNotAnswering"  // it hangs or is gone
 	ReasonNoKubeProxy            = "NoKubeProxy"            // packets do not pass the packet filter, as with eBPF
-	ReasonKernelOptionMissing    = "KernelOptionMissing"    // the kernel lacks an option or a module
+	ReasonKernelOptionMissing    = "KernelOptionMissing"    // a module is not loaded, or the kernel lacks an option
 	ReasonKernelSkipsWrites      = "KernelSkipsWrites"      // it accepts the rules, but does not change packets as they say
 	ReasonLoopbackBlocked        = "LoopbackBlocked"        // a firewall drops packets on the loopback interface
 	ReasonSourceFiltered         = "SourceFiltered"         // the network drops packets with the source address of a client

@@ -50,7 +50,11 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 	}
 	tables := rules.Steering(d.name(), t, d.kernel, time.Now().Add(d.Lasting))
 	if err := d.applier.Apply(tables...); err != nil {
-		return explain(err, rules.SteeringRequirements(d.kernel))
+		requirements := rules.SteeringRequirements(d.kernel)
+		if len(t.Egress.Pods) > 0 {
+			requirements = append(requirements, rules.EgressRequirement())
+		}
+		return explain(err, requirements)
 	}
 	before := d.applied
 	d.applied, d.tables = t, tables

@@ -28,12 +28,16 @@ func tryExpressions(k rules.Kernel) (rules.Kernel, error) {
 	if err != nil {
 		return k, Explain(fmt.Errorf("try to copy packets: %w", err))
 	}
+	// This loads the module, without which the timeouts for the first rules are unknown.
+	if err := netfilter.Try(rules.TryConntrack()); err != nil {
+		return k, explain(fmt.Errorf("try to track connections: %w", err), rules.SteeringRequirements(k))
+	}
 	k.NoRandom = netfilter.Try(rules.TryRandom()) != nil
 	k.NoForward = k.NoForward || netfilter.Try(rules.TryForward()) != nil
 	return k, nil
 }
 
-// Explain returns a steering.Fault that names the option if the kernel lacks one for steering, and otherwise err.
+// Explain returns a steering.Fault that names the option or module if steering lacks one, and otherwise err.
 func Explain(err error) error { return explain(err, rules.SteeringRequirements(rules.Kernel{})) }
 
 func explain(err error, requirements []rules.Requirement) error {
@@ -42,10 +46,19 @@ func explain(err error, requirements []rules.Requirement) error {
 	for _, r := range requirements {
 		refused := netfilter.Try(r.Trial)
 		if slices.ContainsFunc(unknown, func(errno error) bool { return errors.Is(refused, errno) }) {
-			return steering.Fault{Reason: v1beta1.ReasonKernelOptionMissing, Message: "the kernel lacks the option " + r.Option}
+			return steering.Fault{Reason: v1beta1.ReasonKernelOptionMissing, Message: unmet(r)}
 		}
 	}
 	return err
+}
+
+// unmet describes a requirement whose trial the kernel refuses. Its answer is the same for a module that is not installed
+// and for one that this container may not have loaded, as with SELinux.
+func unmet(r rules.Requirement) string {
+	if r.Module == "" {
+		return "the kernel lacks the option " + r.Option
+	}
+	return fmt.Sprintf("the kernel module %s is not loaded (option %s)", r.Module, r.Option)
 }
 
 // withSettings adds to k what can change: the timeouts of connections, and the interfaces of the links and of the default routes.

@@ -156,16 +156,22 @@ func TestMissingKernelOptionIsNamed(t *testing.T) {
 	nettest.NewHost(t).In(func() error {
 		refused := errors.New("refused")
 		all := append(rules.SteeringRequirements(rules.Kernel{}), rules.ReturnRequirements()...)
+		all = append(all, rules.EgressRequirement())
 		if got := explain(refused, all); got != refused {
 			t.Errorf("this kernel has all options, but: %v", got)
 		}
 		// No kernel has this hook in this family, as one before Linux 5.16 has no egress hook.
 		chain := ruleset.Chain{Name: "trial", Hook: ruleset.Hook{Type: ruleset.NAT, At: ruleset.Egress, Device: ruleset.Loopback}}
 		trial := ruleset.Table{Family: ruleset.Netdev, Name: "try", Chains: []ruleset.Chain{chain}}
-		missing := rules.Requirement{Option: "FUTURE", Trial: trial}
-		want := steering.Fault{Reason: v1beta1.ReasonKernelOptionMissing, Message: "the kernel lacks the option FUTURE"}
-		if got := explain(refused, append(all, missing)); got != want {
-			t.Errorf("got %v, want %v", got, want)
+		for module, message := range map[string]string{
+			"":       "the kernel lacks the option FUTURE",
+			"future": "the kernel module future is not loaded (option FUTURE)",
+		} {
+			missing := rules.Requirement{Option: "FUTURE", Module: module, Trial: trial}
+			want := steering.Fault{Reason: v1beta1.ReasonKernelOptionMissing, Message: message}
+			if got := explain(refused, append(all, missing)); got != want {
+				t.Errorf("got %v, want %v", got, want)
+			}
 		}
 		return nil
 	})
