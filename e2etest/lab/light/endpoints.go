@@ -16,6 +16,10 @@ import (
 // writeEndpoints reconciles an EndpointSlice per family for each Service with a selector.
 func (c controllers) writeEndpoints() {
 	pods := list[corev1.Pod](c.Server, "pods")
+	zones := map[string]string{}
+	for _, n := range list[corev1.Node](c.Server, "nodes") {
+		zones[n.Name] = n.Labels[corev1.LabelTopologyZone]
+	}
 	for _, svc := range list[corev1.Service](c.Server, "services") {
 		if len(svc.Spec.Selector) == 0 {
 			continue
@@ -23,6 +27,7 @@ func (c controllers) writeEndpoints() {
 		for _, family := range svc.Spec.IPFamilies {
 			ref := apiserver.Ref{Resource: "endpointslices", Namespace: svc.Namespace, Name: svc.Name + "-" + strings.ToLower(string(family))}
 			wanted := endpointsOf(svc, family, pods)
+			addTopology(wanted, svc, zones)
 			if c.Get(ref) == nil {
 				wanted.Name, wanted.Namespace = ref.Name, ref.Namespace
 				_ = c.Create(ref.Resource, wanted) // retried with the next change
@@ -63,6 +68,28 @@ func endpointsOf(svc *corev1.Service, family corev1.IPFamily, pods []*corev1.Pod
 		}
 	}
 	return s
+}
+
+// addTopology adds the zones of endpoints, and the hints by which kube-proxy follows a Service's trafficDistribution. zones
+// has the zone of each node.
+func addTopology(s *discoveryv1.EndpointSlice, svc *corev1.Service, zones map[string]string) {
+	distribution := svc.Spec.TrafficDistribution
+	for i := range s.Endpoints {
+		e := &s.Endpoints[i]
+		var hints discoveryv1.EndpointHints
+		if zone := zones[*e.NodeName]; zone != "" {
+			e.Zone, hints.ForZones = &zone, []discoveryv1.ForZone{{Name: zone}}
+		}
+		if distribution == nil || !*e.Conditions.Ready {
+			continue
+		}
+		if *distribution == corev1.ServiceTrafficDistributionPreferSameNode {
+			hints.ForNodes = []discoveryv1.ForNode{{Name: *e.NodeName}}
+		}
+		if hints.ForZones != nil || hints.ForNodes != nil {
+			e.Hints = &hints
+		}
+	}
 }
 
 // portsOf returns the ports on which a pod serves a Service.

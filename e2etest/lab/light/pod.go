@@ -69,13 +69,18 @@ func (p *pod) run(ctx context.Context) {
 			fmt.Fprintf(os.Stderr, "pod %s: %v\n", p.Name, err)
 			return
 		}
-		defer namespace.Close(p.ns) // the pod's interface vanishes with the namespace
+		defer namespace.Close(p.ns)
 	}
 	var containers sync.WaitGroup
 	for i := range p.Spec.Containers {
 		containers.Go(func() { p.runContainer(ctx, i) })
 	}
 	containers.Wait()
+	if !p.Spec.HostNetwork {
+		if err := p.kubelet.network.disconnect(p.ips); err != nil {
+			fmt.Fprintf(os.Stderr, "pod %s: %v\n", p.Name, err)
+		}
+	}
 	p.kubelet.removePod(ctx, p.Pod)
 }
 

@@ -51,7 +51,7 @@ func (n *podNetwork) connect() (ns namespace.Handle, ips []netip.Addr, err error
 		ips = append(ips, n.last[i])
 	}
 	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.MasterIndex = fmt.Sprintf("veth%d", ips[0].As4()[3]), n.bridge.Index
+	attrs.Name, attrs.MasterIndex = portName(ips), n.bridge.Index
 	link := &netlink.Veth{LinkAttrs: attrs, PeerName: "eth0", PeerNamespace: netlink.NsFd(ns.File.Fd())}
 	if err = netlink.LinkAdd(link); err == nil {
 		err = netlink.LinkSetHairpin(link, true)
@@ -67,6 +67,18 @@ func (n *podNetwork) connect() (ns namespace.Handle, ips []netip.Addr, err error
 	}
 	return ns, ips, err
 }
+
+// disconnect removes the interface of the pod with these addresses. Otherwise, sockets with unsent data would keep the
+// namespace alive, and go on sending after the pod's end.
+func (n *podNetwork) disconnect(ips []netip.Addr) error {
+	if err := netlink.LinkDel(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: portName(ips)}}); err != nil {
+		return fmt.Errorf("remove interface %s: %w", portName(ips), err)
+	}
+	return nil
+}
+
+// portName returns the name of a pod's interface on the node.
+func portName(ips []netip.Addr) string { return fmt.Sprintf("veth%d", ips[0].As4()[3]) }
 
 // configure gives the pod's interface its addresses and routes. It runs in the pod's namespace.
 func (n *podNetwork) configure(ips []netip.Addr) error {
