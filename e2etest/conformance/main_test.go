@@ -136,7 +136,7 @@ func serveDNS(ctx context.Context, s *install.Suite) error {
 // Values of fib_multipath_hash_policy: how a Linux router chooses a next hop.
 const (
 	hashAddresses = 0 // by the addresses of a packet
-	hashPorts     = 1 // by its addresses and ports
+	hashPorts     = 3 // by the fields that the lab has selected: addresses, protocol and ports
 )
 
 // setHashPolicy sets the router's fib_multipath_hash_policy.

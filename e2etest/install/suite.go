@@ -54,7 +54,7 @@ func LabFlags() *lab.Options {
 	o := &lab.Options{}
 	flag.StringVar(&o.Kubernetes, "kubernetes", "", "version of Kubernetes, such as 1.37")
 	flag.StringVar(&o.Network, "network", "", "what connects the pods of different nodes: static, flannel, flannel-host-gw or kube-router (default static)")
-	flag.StringVar(&o.ProxyMode, "proxy-mode", "", "mode of kube-proxy: nftables or iptables (default nftables)")
+	flag.StringVar(&o.ProxyMode, "proxy-mode", "", "mode of kube-proxy: nftables, iptables or ipvs (default nftables)")
 	return o
 }
 

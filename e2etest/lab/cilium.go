@@ -78,9 +78,7 @@ func (s *supervisor) startCilium(ctx context.Context, h Host) error {
 		if err != nil {
 			return err
 		}
-		// The control plane's host shares /run with the machine.
-		private := []string{"/usr/bin/unshare", "--mount", "/bin/sh", "-ec", `mount -t tmpfs tmpfs /run; exec "$@"`, "sh"}
-		if err := s.runCilium(cp, procCiliumOperator, procCiliumOperator, private); err != nil {
+		if err := s.runCilium(cp, procCiliumOperator, procCiliumOperator, nil); err != nil {
 			return err
 		}
 	}

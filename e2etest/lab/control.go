@@ -28,6 +28,7 @@ const (
 	opBlock         = "block"
 	opHeal          = "heal"
 	opKill          = "kill"
+	opShutdown      = "shutdown"
 	opStart         = "start"
 	opPartition     = "partition"
 	opHealPartition = "heal-partition"
@@ -137,6 +138,8 @@ func (s *supervisor) handle(ctx context.Context, req request) response {
 		err = s.net.heal(ctx, req.Target)
 	case opKill:
 		err = s.kill(ctx, req.Target)
+	case opShutdown:
+		err = s.shutDown(ctx, req.Target)
 	case opStart:
 		err = s.start(ctx, req.Target)
 	case opPartition:

@@ -2,13 +2,11 @@ package lab
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sync/errgroup"
 
 	"heraldlb.io/herald/e2etest/lab/namespace"
@@ -53,98 +51,6 @@ func (s *supervisor) start(ctx context.Context, target string) error {
 	return s.restartNode(ctx, target)
 }
 
-// killNode simulates a power failure: all processes of the node end at once, and nothing that they send then leaves the
-// node.
-func (s *supervisor) killNode(ctx context.Context, name string) error {
-	h, err := findNode(s.hosts, name)
-	if err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	rec := s.rec.Hosts[name]
-	if !rec.Init.alive() {
-		return fmt.Errorf("node %s: is switched off already; start it first", name)
-	}
-	// The links lose the carrier first: the kernel closes the connections of a dying process, which clients must not
-	// see.
-	if err := s.net.power(ctx, name, false); err != nil {
-		return err
-	}
-	if err := s.inits[name].kill(); err != nil {
-		return err
-	}
-	for process, d := range s.daemons {
-		if host, _ := splitProcess(process); host == h.Name {
-			if err := d.kill(); err != nil {
-				return err
-			}
-		}
-	}
-	rec.Init = process{}
-	s.rec.Hosts[name] = rec
-	return s.place.write(s.rec)
-}
-
-// restartNode powers on a killed node, connects it and returns when it is Ready.
-func (s *supervisor) restartNode(ctx context.Context, name string) error {
-	h, err := findNode(s.hosts, name)
-	if err != nil {
-		return err
-	}
-	s.mu.Lock()
-	alive := s.rec.Hosts[name].Init.alive()
-	s.mu.Unlock()
-	if alive {
-		return fmt.Errorf("node %s: is running already; kill it first", name)
-	}
-	if err := s.boot(h); err != nil {
-		return err
-	}
-	if err := s.cleanNetwork(ctx, h); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	err = errors.Join(s.place.write(s.rec), s.net.power(ctx, name, true))
-	s.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	ready := make(chan struct{})
-	close(ready)
-	ctx, cancel := context.WithTimeout(ctx, upTimeout)
-	defer cancel()
-	return s.startNode(ctx, h, ready)
-}
-
-// cleanNetwork removes what remains of the node's previous run in its network namespace: the pods' interfaces, the
-// service proxy's rules, and the table of connections.
-func (s *supervisor) cleanNetwork(ctx context.Context, h Host) error {
-	if err := s.net.removePodLinks(h); err != nil {
-		return err
-	}
-	ns, err := s.inHost(h.Name)
-	if err != nil {
-		return err
-	}
-	defer namespace.Close(ns)
-	if _, err := runIn(ctx, ns, "", "nft", "flush", "ruleset"); err != nil {
-		return fmt.Errorf("node %s: %w", h.Name, err)
-	}
-	if err := s.net.inside(h.Name, flushConntrack); err != nil {
-		return fmt.Errorf("node %s: %w", h.Name, err)
-	}
-	return nil
-}
-
-// flushConntrack empties the table of connections in the network namespace of the calling thread.
-func flushConntrack() error {
-	if err := netlink.ConntrackTableFlush(netlink.ConntrackTable); err != nil {
-		return fmt.Errorf("empty the table of connections: %w", err)
-	}
-	return nil
-}
-
 // setFrozen stops or continues a process of the process table, or all processes of the running containers of that name
 // on a node.
 func (s *supervisor) setFrozen(ctx context.Context, name string, frozen bool) error {
@@ -168,11 +74,7 @@ func (s *supervisor) signalContainers(ctx context.Context, name, signal string) 
 		return err
 	}
 	defer namespace.Close(ns)
-	processes := s.containerProcesses
-	if s.Light {
-		processes = lightProcesses
-	}
-	pids, err := processes(ctx, ns, container)
+	pids, err := s.containerProcesses(ctx, ns, container)
 	if err != nil {
 		return fmt.Errorf("process %s: %w", name, err)
 	}
@@ -185,14 +87,17 @@ func (s *supervisor) signalContainers(ctx context.Context, name, signal string) 
 	return nil
 }
 
-// containerProcesses lists the PIDs, inside the node, of all containers with that name.
-func (s *supervisor) containerProcesses(ctx context.Context, ns []namespace.Handle, container string) ([]string, error) {
+// containerProcesses lists the PIDs, inside the node, of all running containers whose whole name matches a regular expression.
+func (s *supervisor) containerProcesses(ctx context.Context, ns []namespace.Handle, names string) ([]string, error) {
+	if s.Light {
+		return lightProcesses(ctx, ns, names)
+	}
 	ctr := func(args ...string) ([]string, error) {
 		out, err := runIn(ctx, ns, "", append([]string{filepath.Join(s.Programs.Containerd, "ctr"),
 			"--address=" + containerdSocket, "--namespace=k8s.io"}, args...)...)
 		return strings.Split(strings.TrimSpace(string(out)), "\n"), err
 	}
-	ids, err := ctr("containers", "list", "--quiet", fmt.Sprintf(`labels."io.kubernetes.container.name"==%q`, container))
+	ids, err := ctr("containers", "list", "--quiet", fmt.Sprintf(`labels."io.kubernetes.container.name"~=%q`, "^"+names+"$"))
 	if err != nil {
 		return nil, err
 	}

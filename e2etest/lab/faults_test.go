@@ -219,3 +219,13 @@ func killAndStart(t *testing.T, c cluster) {
 	}
 	eventually(t, 30*time.Second, "the pod is restarted", func() error { return c.podReady(t, "n1", 1) })
 }
+
+func shutDownAndStart(t *testing.T, c cluster) {
+	if err := c.Shutdown(t.Context(), "n1"); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Start(t.Context(), "n1"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, 30*time.Second, "the pod is restarted", func() error { return c.podReady(t, "n1", 2) })
+}

@@ -129,6 +129,7 @@ func mountHost(s initSpec) error {
 	var m mounts
 	m.mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")
 	m.mount("proc", "/proc", "proc", 0, "")
+	m.mount("tmpfs", "/run", "tmpfs", 0, "mode=755")
 	if !s.Node {
 		m.mount("sysfs", "/sys", "sysfs", 0, "")
 		return m.err
@@ -141,7 +142,6 @@ func mountHost(s initSpec) error {
 	m.write("/etc/hosts", fmt.Sprintf("127.0.0.1 localhost\n::1 localhost\n%s %s\n", s.IPv4, s.Name))
 	m.remove("/etc/resolv.conf") // it can be a link to a file of the machine
 	m.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
-	m.mount("tmpfs", "/run", "tmpfs", 0, "mode=755")
 	for _, dir := range []string{"containerd", "netns", "lock"} {
 		m.mkdir("/run", dir)
 	}

@@ -2,13 +2,15 @@ package lab
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"sync"
 
 	"heraldlb.io/herald/e2etest/lab/namespace"
+	"heraldlb.io/herald/e2etest/machine"
+	"heraldlb.io/herald/internal/tools/compile"
 )
 
 // Hosts are the nodes, the client and the router of a lab with their networks, without any cluster programs. They start
@@ -18,10 +20,14 @@ type Hosts struct {
 	net *network
 }
 
+var provideForHosts = sync.OnceValue(func() error {
+	return machine.Hosts.Provide(context.Background(), compile.Print(os.Stderr))
+})
+
 // NewHosts creates hosts and networks. It ignores Options that concern clusters. The caller closes the Hosts.
 func NewHosts(ctx context.Context, o Options) (*Hosts, error) {
-	if os.Geteuid() != 0 {
-		return nil, errors.New("hosts: network namespaces need root; run it as root")
+	if err := provideForHosts(); err != nil {
+		return nil, fmt.Errorf("hosts: %w", err)
 	}
 	var hosts []Host
 	for _, h := range topology(o.layout()) {

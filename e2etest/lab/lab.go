@@ -9,7 +9,7 @@
 // processes and with them every namespace, mount, interface and rule; what can remain after a crash, files and
 // empty control groups, is found and removed through the lab's own records. The package writes below the state
 // directory, the cache and the lab's own control groups only. It must never change the machine's network, its
-// sysctls, or other programs' files.
+// sysctls, or other programs' files. Package machine installs the programs and loads the kernel modules that a lab needs.
 package lab
 
 import (
@@ -49,12 +49,12 @@ type Options struct {
 	Interfaces int
 	// Kubernetes is the version, such as 1.36; empty means the lab's default.
 	Kubernetes string
-	// ProxyMode is the mode of kube-proxy, nftables or iptables; empty means nftables.
+	// ProxyMode is the mode of kube-proxy, nftables, iptables or ipvs (with strictARP); empty means nftables.
 	ProxyMode string
 	// Network connects the pods of different nodes: StaticRoutes, which an empty string means too, or a network plugin.
 	Network string
 	// Light runs no containers: the API server is in memory, and pods are plain processes (package light). Kubernetes,
-	// Network and Images are ignored, and kube-proxy's mode is nftables.
+	// Network and Images are ignored.
 	Light bool
 	// Programs maps images to the programs that a light lab runs for their containers.
 	Programs map[string]string
@@ -296,7 +296,13 @@ func (l *Lab) Kill(ctx context.Context, target string) error {
 	return l.call(ctx, request{Op: opKill, Target: target})
 }
 
-// Start powers on a killed node, connects it and returns when it is Ready. Only its disk has survived, with its images
+// Shutdown stops a node in order, as systemd does: its containers get SIGTERM, and its network works until all processes
+// have ended. The kubelet reports nothing of it, as with Kubernetes' default of no graceful node shutdown.
+func (l *Lab) Shutdown(ctx context.Context, node string) error {
+	return l.call(ctx, request{Op: opShutdown, Target: node})
+}
+
+// Start powers on a node, connects it and returns when it is Ready. Only its disk has survived, with its images
 // and the kubelet's state. A killed process is started without waiting for it.
 func (l *Lab) Start(ctx context.Context, target string) error {
 	return l.call(ctx, request{Op: opStart, Target: target})

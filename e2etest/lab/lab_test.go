@@ -98,7 +98,7 @@ const kubeletPort = 10250
 // TestCluster tests a lab from its start to its end.
 func TestCluster(t *testing.T) {
 	needCluster(t)
-	before := machine(t)
+	before := machineState(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	l, err := Up(ctx, Options{Name: randomName(), Nodes: 2, Owned: true, Out: t.Output()})
@@ -147,6 +147,7 @@ func TestCluster(t *testing.T) {
 		{"the API server stops and starts", apiServerStops},
 		{"a killed process starts again", processStarts},
 		{"a killed node closes no connection, and returns with its pods", killAndStart},
+		{"a node that has shut down returns with its pods", shutDownAndStart},
 	} {
 		if !t.Run(s.story, func(t *testing.T) { s.test(t, c) }) {
 			return
@@ -156,7 +157,7 @@ func TestCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	tr.nothingLeft(t)
-	if after := machine(t); after != before {
+	if after := machineState(t); after != before {
 		t.Errorf("the lab has changed the machine: before\n%s\nafter\n%s", before, after)
 	}
 }

@@ -87,7 +87,11 @@ func (s *supervisor) startLightNode(ctx context.Context, h Host, apiReady <-chan
 	if err := s.waitForNode(ctx, h); err != nil { // kube-proxy would check for the node only once a second
 		return err
 	}
-	if _, err := s.run(lightProxy(s.place, h, s.Programs)); err != nil {
+	proxy, err := lightProxy(s.place, h, s.Programs)
+	if err != nil {
+		return fmt.Errorf("node %s: %w", h.Name, err)
+	}
+	if _, err := s.run(proxy); err != nil {
 		return err
 	}
 	if err := s.waitForHealth(ctx, h, procProxy, proxyHealthPort); err != nil {
@@ -97,14 +101,24 @@ func (s *supervisor) startLightNode(ctx context.Context, h Host, apiReady <-chan
 	return nil
 }
 
-func lightProxy(p place, h Host, b programs) daemonSpec {
-	return daemonSpec{Name: onNode(h.Name, procProxy), Host: h.Name, Argv: []string{filepath.Join(b.Kubernetes, "kube-proxy"),
-		"--kubeconfig=" + p.path("pki", "kube-proxy.kubeconfig"), "--hostname-override=" + h.Name, fmt.Sprintf("--cluster-cidr=%s,%s", pods4, pods6)}}
+// lightProxy returns the kube-proxy of a light lab. Other modes than the default need the complete program.
+func lightProxy(p place, h Host, b programs) (daemonSpec, error) {
+	spec := kubeProxy(p, h, b)
+	if b.ProxyMode == defaultProxyMode {
+		spec.Argv = []string{spec.Argv[0], "--kubeconfig=" + p.path("pki", "kube-proxy.kubeconfig"),
+			"--hostname-override=" + h.Name, fmt.Sprintf("--cluster-cidr=%s,%s", pods4, pods6)}
+		return spec, nil
+	}
+	config, err := proxyConfig(p, h, b.ProxyMode)
+	if err != nil {
+		return spec, err
+	}
+	return spec, writeFile(filepath.Join(p.hostDir(h.Name), proxyFile), config)
 }
 
-// lightProcesses lists the PIDs, inside the node, of all containers with that name.
-func lightProcesses(ctx context.Context, ns []namespace.Handle, container string) ([]string, error) {
-	files, err := runIn(ctx, ns, "", "/bin/sh", "-c", `grep -lsxz "$0" /proc/[0-9]*/environ || true`, light.ContainerEnv+"="+container)
+// lightProcesses is containerProcesses for a light lab.
+func lightProcesses(ctx context.Context, ns []namespace.Handle, names string) ([]string, error) {
+	files, err := runIn(ctx, ns, "", "/bin/sh", "-c", `grep -Elsxz "$0" /proc/[0-9]*/environ || true`, light.ContainerEnv+"="+names)
 	var pids []string
 	for _, file := range strings.Fields(string(files)) {
 		pids = append(pids, strings.Split(file, "/")[2])

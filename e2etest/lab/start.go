@@ -45,9 +45,6 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if o.Interfaces < 0 || o.Interfaces > MaxInterfaces {
 		return nil, fmt.Errorf("lab %s: %d further interfaces; a node can have 0 to %d", o.Name, o.Interfaces, MaxInterfaces)
 	}
-	if os.Geteuid() != 0 {
-		return nil, fmt.Errorf("lab %s: namespaces and mounts need root; run it as root", o.Name)
-	}
 	spec := upSpec{Root: p.root, Name: o.Name, layout: o.layout(), Owned: o.Owned, KeepOnFailure: o.KeepOnFailure, Light: o.Light}
 	if err := spec.supply(ctx, o); err != nil {
 		return nil, fmt.Errorf("lab %s: %w", o.Name, err)

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 
+	"heraldlb.io/herald/e2etest/machine"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/internal/tools/compile"
 	"heraldlb.io/herald/internal/tools/oci"
@@ -34,8 +34,11 @@ func (s *upSpec) supply(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	cache, err := s.supplyNetwork(ctx, o, parts.SystemPrograms)
+	cache, err := s.supplyNetwork(ctx, o, machine.Containers)
 	if err != nil {
+		return err
+	}
+	if err := s.supplyPlugin(ctx, cache, o.Network); err != nil {
 		return err
 	}
 	b := &s.Programs
@@ -52,19 +55,6 @@ func (s *upSpec) supply(ctx context.Context, o Options) (err error) {
 		}
 	}
 	b.Kubectl = filepath.Join(b.Kubernetes, "kubectl")
-	switch b.ProxyMode = cmp.Or(o.ProxyMode, "nftables"); b.ProxyMode {
-	case "nftables":
-	case "iptables":
-		err = parts.Install(ctx, cache.Progress, []parts.SystemProgram{parts.IPTables})
-	default:
-		err = fmt.Errorf("kube-proxy's mode %q: must be nftables or iptables", o.ProxyMode)
-	}
-	if err != nil {
-		return err
-	}
-	if err := s.supplyPlugin(ctx, cache, o.Network); err != nil {
-		return err
-	}
 	pause, err := pauseArchive(ctx, cache)
 	s.Images = append([]string{pause}, images...)
 	return err
@@ -77,25 +67,36 @@ func (s *upSpec) supplyLight(ctx context.Context, o Options) (err error) {
 			return err
 		}
 	}
-	cache, err := s.supplyNetwork(ctx, o, []parts.SystemProgram{parts.NFT, parts.IP})
+	cache, err := s.supplyNetwork(ctx, o, machine.Lab)
 	if err != nil {
 		return err
 	}
 	proxy := parts.KubeProxy()
+	if s.Programs.ProxyMode != defaultProxyMode {
+		proxy = parts.CompleteKubeProxy()
+	}
 	s.Kubernetes = proxy.Version
 	if s.Programs.Kubernetes, err = cache.Build(ctx, proxy); err != nil {
 		return err
 	}
-	if s.Programs.Kubectl, err = exec.LookPath("kubectl"); err != nil {
-		s.Programs.Kubectl, err = cache.Kubectl(ctx)
-	}
+	s.Programs.Kubectl, err = cache.Kubectl(ctx)
 	return err
 }
 
-// supplyNetwork builds or installs what both kinds of labs run.
-func (s *upSpec) supplyNetwork(ctx context.Context, o Options, installed []parts.SystemProgram) (cache parts.Cache, err error) {
+// proxyModes are the modes of kube-proxy, and what each needs beside the lab.
+var proxyModes = map[string]machine.Needs{defaultProxyMode: {}, "iptables": machine.IPTables, "ipvs": machine.IPVS}
+
+const defaultProxyMode = "nftables"
+
+// supplyNetwork provides what both kinds of labs run. It compiles nothing, so it reports at once what the machine lacks.
+func (s *upSpec) supplyNetwork(ctx context.Context, o Options, needs machine.Needs) (cache parts.Cache, err error) {
+	s.Programs.ProxyMode = cmp.Or(o.ProxyMode, defaultProxyMode)
+	forProxy, ok := proxyModes[s.Programs.ProxyMode]
+	if !ok {
+		return cache, fmt.Errorf("kube-proxy's mode %q: must be nftables, iptables or ipvs", o.ProxyMode)
+	}
 	cache.Progress = compile.Print(o.Out)
-	if err := parts.Install(ctx, cache.Progress, installed); err != nil {
+	if err := needs.And(forProxy).Provide(ctx, cache.Progress); err != nil {
 		return cache, err
 	}
 	bird, err := cache.Router(ctx)

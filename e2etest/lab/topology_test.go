@@ -107,9 +107,9 @@ func TestOnlyRouterAndNodesForward(t *testing.T) {
 	for _, h := range topology(layout{Nodes: 2}) {
 		want := h.Name == Router || h.isNode()
 		for _, s := range sysctls(h) {
-			if strings.HasSuffix(s[0], "forward") || strings.HasSuffix(s[0], "forwarding") {
-				if got := s[1] == "1"; got != want {
-					t.Errorf("%s: %s=%s", h.Name, s[0], s[1])
+			if strings.HasSuffix(s.name, "forward") || strings.HasSuffix(s.name, "forwarding") {
+				if got := s.value == "1"; got != want {
+					t.Errorf("%s: %s=%s", h.Name, s.name, s.value)
 				}
 			}
 		}

@@ -98,8 +98,8 @@ func (tr traces) nothingLeft(t *testing.T) {
 	})
 }
 
-// machine returns what a lab must never change: the machine's interfaces, routes and kernel settings.
-func machine(t *testing.T) string {
+// machineState returns what a lab must never change: the machine's interfaces, routes and kernel settings.
+func machineState(t *testing.T) string {
 	t.Helper()
 	var b strings.Builder
 	links, err := net.Interfaces()

@@ -20,10 +20,8 @@ var (
 	NFT      = SystemProgram{"nft", "nftables"}
 	IPTables = SystemProgram{"iptables", "iptables"}
 	IP       = SystemProgram{"ip", "iproute2"}
+	IPSet    = SystemProgram{"ipset", "ipset"}
 )
-
-// SystemPrograms are the programs that every lab with containers runs.
-var SystemPrograms = []SystemProgram{NFT, {"runc", "runc"}, {"mount", "mount"}, IP}
 
 // Install installs missing programs, and adds their directories to this process's PATH. If it cannot install them, the
 // error contains the command that does.
@@ -42,9 +40,8 @@ func Install(ctx context.Context, progress Progress, programs []SystemProgram) e
 		return nil
 	}
 	command := "apt-get update && apt-get install -y --no-install-recommends " + strings.Join(missing, " ")
-	if _, err := exec.LookPath("apt-get"); err != nil {
-		return fmt.Errorf("the lab needs %s, and this is no Debian-like system: install them with its package manager (on Debian: %s)",
-			strings.Join(missing, ", "), command)
+	if !hasAPT() {
+		return installByHand(missing...)
 	}
 	if os.Geteuid() != 0 {
 		return fmt.Errorf("the lab needs %s: run as root: %s", strings.Join(missing, ", "), command)
@@ -57,6 +54,17 @@ func Install(ctx context.Context, progress Progress, programs []SystemProgram) e
 		return fmt.Errorf("install %s: %w", strings.Join(missing, ", "), err)
 	}
 	return nil
+}
+
+func hasAPT() bool {
+	_, err := exec.LookPath("apt-get")
+	return err == nil
+}
+
+// installByHand returns the error for missing packages on a system without apt.
+func installByHand(packages ...string) error {
+	return fmt.Errorf("the lab needs what Debian calls %s, and this system has no apt: install that with its package manager",
+		strings.Join(packages, ", "))
 }
 
 // InstallForTests is Install for a TestMain. If it fails, tests that need none of the programs still run.
@@ -100,8 +108,12 @@ func (c Cache) Kea(ctx context.Context) (Unpacked, error) {
 }
 
 // unpacked returns a program of a package. Libraries that the machine has are not unpacked. If the machine has lost one
-// of them since, the program no longer starts, and the package is unpacked again.
+// of them since, the program no longer starts, and the package is unpacked again. A system without apt uses the program that
+// its user has installed.
 func (c Cache) unpacked(ctx context.Context, pkg, program, versionFlag string) (Unpacked, error) {
+	if path := installed(program); path != "" && !hasAPT() {
+		return Unpacked{Program: path}, nil
+	}
 	in := func(dir string) Unpacked { return Unpacked{filepath.Join(dir, program), libraryPath(dir)} }
 	dir, err := c.ensure(ctx, pkg, pkg+"-v1", func(dir string) error { return c.unpack(ctx, pkg, dir) }, func(dir string) error {
 		version := in(dir).Command(dir, versionFlag)
@@ -113,8 +125,21 @@ func (c Cache) unpacked(ctx context.Context, pkg, program, versionFlag string) (
 	return in(dir), err
 }
 
-// Kubectl returns Debian's kubectl, for machines without one. It is old, but sufficient for a lab.
+// installed returns the machine's own copy of a program that has this path in Debian's package, or "".
+func installed(program string) string {
+	for _, name := range []string{filepath.Base(program), "/" + program, "/" + strings.Replace(program, "lib/", "libexec/", 1)} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+// Kubectl returns the machine's kubectl, or else Debian's. That one is old, but sufficient for a lab.
 func (c Cache) Kubectl(ctx context.Context) (string, error) {
+	if path, err := exec.LookPath("kubectl"); err == nil {
+		return path, nil
+	}
 	dir, err := c.once(ctx, "kubectl", "kubernetes-client-v1", func(dir string) error { return c.unpack(ctx, "kubernetes-client", dir) })
 	return filepath.Join(dir, "usr/bin/kubectl"), err
 }
@@ -133,8 +158,8 @@ func libraryPath(dir string) string {
 
 // unpack downloads a Debian package and its missing dependencies, and unpacks them into dir.
 func (c Cache) unpack(ctx context.Context, pkg, dir string) error {
-	if _, err := exec.LookPath("apt-get"); err != nil {
-		return fmt.Errorf("package %s: this is no Debian-like system; unpack the package into %s by hand", pkg, strings.TrimSuffix(dir, ".partial"))
+	if !hasAPT() {
+		return installByHand(pkg)
 	}
 	c.Progress("fetching " + pkg)
 	plan, err := simulate(ctx, pkg)

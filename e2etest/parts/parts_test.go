@@ -239,3 +239,22 @@ exit 100
 		t.Error(err)
 	}
 }
+
+func TestSystemWithoutAptUsesItsOwnPrograms(t *testing.T) {
+	path := t.TempDir()
+	t.Setenv("PATH", path)
+	c := Cache{Dir: t.TempDir(), Progress: func(string) {}}
+	get := func() (Unpacked, error) {
+		return c.unpacked(t.Context(), "example-server", "usr/sbin/exampled", "--version")
+	}
+	if _, err := get(); err == nil || !strings.Contains(err.Error(), "example-server, and this system has no apt: install") {
+		t.Errorf("got %v, want the package and a remedy", err)
+	}
+	program := filepath.Join(path, "exampled")
+	if err := os.WriteFile(program, nil, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := get(); got.Program != program || err != nil {
+		t.Errorf("after its installation: got %v, %v", got, err)
+	}
+}

@@ -152,7 +152,7 @@ ip link set eth0 master br0
 ip link set br0 up
 ip address add %s/24 dev br0
 ip address add %s/64 dev br0
-sysctl -q net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0`, h.MAC, h.IPv4, h.IPv6)).CombinedOutput()
+sysctl -q --ignore net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0`, h.MAC, h.IPv4, h.IPv6)).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
@@ -488,6 +488,12 @@ func (c *cluster) rawTCP() (socket int) {
 
 func send(t *testing.T, raw int, segment []byte) {
 	t.Helper()
+	// A raw socket fails instead of waiting while its buffer is full. That happens when ksoftirqd delivers the packets.
+	for writable := []unix.PollFd{{Fd: int32(raw), Events: unix.POLLOUT}}; ; {
+		if _, err := unix.Poll(writable, 3000); !errors.Is(err, unix.EINTR) {
+			break
+		}
+	}
 	if err := unix.Sendto(raw, segment, 0, &unix.SockaddrInet4{Addr: vips[0].As4()}); err != nil {
 		t.Fatal(err)
 	}

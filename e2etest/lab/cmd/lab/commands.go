@@ -49,6 +49,7 @@ func root() *cobra.Command {
 		onHost(&name, "block HOST", "Drop all frames in the switch, without a loss of carrier", (*lab.Lab).Block),
 		onHost(&name, "heal [HOST]", "Revert cut and block, or end the partition if no host is given", heal),
 		onHost(&name, "kill NODE", "Power off a node immediately, or kill a process such as n1/kubelet", (*lab.Lab).Kill),
+		onHost(&name, "shutdown NODE", "Stop a node in order: its containers get SIGTERM, and its network goes last", (*lab.Lab).Shutdown),
 		onHost(&name, "start NODE", "Power on a node and wait until it is Ready, or start a killed process", (*lab.Lab).Start),
 		partition(&name),
 		onHost(&name, "freeze PROCESS", "Stop a process (SIGSTOP): apiserver, n1/kubelet, or a container such as n1/speaker", (*lab.Lab).Freeze),
@@ -82,7 +83,7 @@ func up(name *string) *cobra.Command {
 	f.BoolVar(&o.Gateway, "gateway", false, "add a management network with a router of its own, to which the default routes of the nodes lead. Both routers forward only connections that they see in both directions")
 	f.IntVar(&o.Interfaces, "interfaces", 0, fmt.Sprintf("number of additional interfaces per node, at most %d", lab.MaxInterfaces))
 	f.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version, 1.37, 1.36 or 1.32 (default 1.37)")
-	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables", "mode of kube-proxy: nftables or iptables")
+	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables", "mode of kube-proxy: nftables, iptables or ipvs")
 	f.StringVar(&o.Network, "network", lab.StaticRoutes, "what connects the pods of different nodes: static routes, or one of the network plugins flannel (VXLAN), flannel-host-gw, kube-router, cilium (without kube-proxy) and cilium-kube-proxy")
 	f.BoolVar(&o.Light, "light", false, "run pods as plain processes, with an API server in memory: starts in seconds, and builds no Kubernetes")
 	f.StringToStringVar(&o.Programs, "program", nil, "`image=program` that a light lab runs for containers of an image; may be repeated")

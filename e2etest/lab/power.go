@@ -1,0 +1,158 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"heraldlb.io/herald/e2etest/lab/namespace"
+)
+
+// shutdownGrace is how long containers have to end when their node shuts down. It is the default grace period of pods.
+const shutdownGrace = 30 * time.Second
+
+// killNode simulates a power failure: all processes of the node end at once, and nothing that they send then leaves the
+// node.
+func (s *supervisor) killNode(ctx context.Context, name string) error {
+	if err := s.checkRunning(name); err != nil {
+		return err
+	}
+	// The links lose the carrier first: the kernel closes the connections of a dying process, which clients must not
+	// see.
+	if err := s.net.power(ctx, name, false); err != nil {
+		return err
+	}
+	return s.killProcesses(name)
+}
+
+// shutDown stops a node in order. Its links lose the carrier last.
+func (s *supervisor) shutDown(ctx context.Context, name string) error {
+	if err := s.checkRunning(name); err != nil {
+		return err
+	}
+	ctx = context.WithoutCancel(ctx) // a node does not stop halfway
+	// The kubelet must restart nothing. It is frozen and not killed, because the pods of a light lab end with it.
+	if kubelet := s.daemon(onNode(name, procKubelet)); !kubelet.ended() {
+		if err := kubelet.freeze(true); err != nil {
+			return err
+		}
+	}
+	return errors.Join(s.terminateContainers(ctx, name), s.killProcesses(name), s.net.power(ctx, name, false))
+}
+
+// checkRunning returns an error unless the host is a node that is switched on.
+func (s *supervisor) checkRunning(name string) error {
+	if _, err := findNode(s.hosts, name); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.rec.Hosts[name].Init.alive() {
+		return fmt.Errorf("node %s: is switched off already; start it first", name)
+	}
+	return nil
+}
+
+// terminateContainers sends SIGTERM to all containers of a node, and waits for their end for at most shutdownGrace.
+func (s *supervisor) terminateContainers(ctx context.Context, node string) error {
+	ns, err := s.inHost(node)
+	if err != nil {
+		return err
+	}
+	defer namespace.Close(ns)
+	pids, err := s.containerProcesses(ctx, ns, ".+")
+	if err != nil {
+		return fmt.Errorf("node %s: %w", node, err)
+	}
+	// SIGCONT is for frozen processes. A process that has ended has no executable, even before its parent has noticed.
+	const script = `kill -TERM "$@"; kill -CONT "$@"; for pid; do while [ -e /proc/$pid/exe ]; do sleep 0.05; done; done`
+	ctx, cancel := context.WithTimeout(ctx, shutdownGrace)
+	defer cancel()
+	if _, err := runIn(ctx, ns, "", slices.Concat([]string{"/bin/sh", "-c", script, "sh"}, pids)...); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("node %s: %w", node, err)
+	}
+	return nil
+}
+
+// killProcesses ends all processes of a node.
+func (s *supervisor) killProcesses(node string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.inits[node].kill(); err != nil {
+		return err
+	}
+	for process, d := range s.daemons {
+		if host, _ := splitProcess(process); host == node {
+			if err := d.kill(); err != nil {
+				return err
+			}
+		}
+	}
+	rec := s.rec.Hosts[node]
+	rec.Init = process{}
+	s.rec.Hosts[node] = rec
+	return s.place.write(s.rec)
+}
+
+// restartNode powers on a node, connects it and returns when it is Ready.
+func (s *supervisor) restartNode(ctx context.Context, name string) error {
+	h, err := findNode(s.hosts, name)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	alive := s.rec.Hosts[name].Init.alive()
+	s.mu.Unlock()
+	if alive {
+		return fmt.Errorf("node %s: is running already; kill it first", name)
+	}
+	if err := s.boot(h); err != nil {
+		return err
+	}
+	if err := s.cleanNetwork(ctx, h); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	err = errors.Join(s.place.write(s.rec), s.net.power(ctx, name, true))
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	ready := make(chan struct{})
+	close(ready)
+	ctx, cancel := context.WithTimeout(ctx, upTimeout)
+	defer cancel()
+	return s.startNode(ctx, h, ready)
+}
+
+// cleanNetwork removes what remains of the node's previous run in its network namespace: the pods' interfaces, the
+// service proxy's rules, and the table of connections.
+func (s *supervisor) cleanNetwork(ctx context.Context, h Host) error {
+	if err := s.net.removePodLinks(h); err != nil {
+		return err
+	}
+	ns, err := s.inHost(h.Name)
+	if err != nil {
+		return err
+	}
+	defer namespace.Close(ns)
+	if _, err := runIn(ctx, ns, "", "nft", "flush", "ruleset"); err != nil {
+		return fmt.Errorf("node %s: %w", h.Name, err)
+	}
+	if err := s.net.inside(h.Name, flushConntrack); err != nil {
+		return fmt.Errorf("node %s: %w", h.Name, err)
+	}
+	return nil
+}
+
+// flushConntrack empties the table of connections in the network namespace of the calling thread.
+func flushConntrack() error {
+	if err := netlink.ConntrackTableFlush(netlink.ConntrackTable); err != nil {
+		return fmt.Errorf("empty the table of connections: %w", err)
+	}
+	return nil
+}
