@@ -20,14 +20,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/e2etest/lab/namespace"
+	"heraldlb.io/herald/e2etest/machine"
 	"heraldlb.io/herald/e2etest/probe"
 )
 
 const onNode = "HERALD_TEST_NETNS"
 
 func init() {
-	if os.Getenv(onNode) != "" && os.Getpid() == 1 { // /proc is still the machine's
+	if os.Getenv(onNode) != "" && os.Getpid() == 1 { // /proc and /run are still the machine's
 		if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
+			panic(err)
+		}
+		if err := unix.Mount("tmpfs", "/run", "tmpfs", 0, "mode=755"); err != nil {
 			panic(err)
 		}
 		if err := resetSysctls(); err != nil {
@@ -64,25 +68,13 @@ func Main(m *testing.M, prepare func()) {
 }
 
 // Needed reports whether this process can run the tests on a node and does not yet.
-func Needed() bool { return os.Getenv(onNode) == "" && makesNamespaces() }
-
-// makesNamespaces reports whether this process can create network namespaces. Root can, but not in an ordinary
-// container.
-func makesNamespaces() bool {
-	h, err := namespace.NewNet()
-	if err == nil {
-		h.File.Close()
-	}
-	return err == nil
-}
-
-const whoMakesNamespaces = "needs root, and in a container all privileges: makes network namespaces"
+func Needed() bool { return os.Getenv(onNode) == "" && machine.Privileged() == nil }
 
 // NeedNamespaces skips the test if this process cannot create network namespaces.
 func NeedNamespaces(t testing.TB) {
 	t.Helper()
-	if !makesNamespaces() {
-		t.Skip(whoMakesNamespaces)
+	if err := machine.Privileged(); err != nil {
+		t.Skip(err)
 	}
 }
 
@@ -110,12 +102,10 @@ type Host struct {
 	ns namespace.Handle
 }
 
-// NewHost creates a host without links. It skips the test if the test does not run on a node.
+// NewHost creates a host without links. It skips the test without root.
 func NewHost(t testing.TB) *Host {
 	t.Helper()
-	if os.Getenv(onNode) == "" {
-		t.Skip(whoMakesNamespaces)
-	}
+	NeedNamespaces(t)
 	h := &Host{T: t}
 	var err error
 	h.ns, err = namespace.NewNet()
@@ -201,6 +191,8 @@ func (h *Host) Connect(w Wire) {
 	from := &netlink.Handle{}
 	if w.From != nil {
 		from = w.From.NL
+	} else if os.Getenv(onNode) == "" {
+		h.T.Fatal("the link would be on the machine itself: call nettest.Main in TestMain")
 	}
 	veth := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: w.Name, HardwareAddr: w.MAC}, PeerName: w.Name, PeerHardwareAddr: w.PeerMAC, PeerNamespace: h.FD()}
 	h.check(from.LinkAdd(veth))

@@ -17,7 +17,6 @@ import (
 
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
-	"heraldlb.io/herald/e2etest/parts"
 )
 
 var (
@@ -40,11 +39,10 @@ func build(pkg string) func() (string, error) {
 func TestMain(m *testing.M) {
 	lab.Main()
 	flag.Parse()
-	if testing.Short() || os.Getuid() != 0 {
-		fmt.Println("skipped: these tests make network namespaces, which needs root and no -short")
+	if testing.Short() {
+		fmt.Println("skipped: these tests take minutes, so -short leaves them out")
 		return
 	}
-	parts.InstallForTests(parts.NFT)
 	code, err := run(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)

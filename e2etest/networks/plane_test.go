@@ -26,6 +26,7 @@ import (
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/lab/pki"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
@@ -56,6 +57,7 @@ const (
 
 func newPlane(t *testing.T) *plane {
 	t.Helper()
+	nettest.NeedNamespaces(t)
 	speaker, err := program()
 	if err != nil {
 		t.Fatal(err)

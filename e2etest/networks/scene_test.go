@@ -21,6 +21,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
 )
@@ -69,6 +70,7 @@ func (in setting) names() []string {
 // newScene creates the hosts, the Nodes and simulated kube-proxies that are healthy. It starts no speakers.
 func newScene(t *testing.T, in setting) *scene {
 	t.Helper()
+	nettest.NeedNamespaces(t)
 	hosts, err := lab.NewHosts(t.Context(), lab.Options{Nodes: len(in.names()), Management: true, Interfaces: in.interfaces})
 	if err != nil {
 		t.Fatal(err)

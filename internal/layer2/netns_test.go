@@ -1,6 +1,7 @@
 package layer2
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"heraldlb.io/herald/e2etest/machine"
 	"heraldlb.io/herald/e2etest/nettest"
 )
 
@@ -25,7 +27,9 @@ func TestMain(m *testing.M) {
 		speakerMain(strings.Fields(addrs))
 		os.Exit(0)
 	}
-	nettest.Main(m, nil)
+	nettest.Main(m, func() {
+		_ = machine.Bonds.Provide(context.Background(), func(string) {}) // without bonds, their tests are skipped
+	})
 }
 
 // neighbor is another host on the links of a test.
