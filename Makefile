@@ -65,20 +65,30 @@ heraldctl: ## build bin/heraldctl, also on macOS
 	@ln -sf heraldctl bin/kubectl-herald
 	@ln -sf heraldctl bin/kubectl_complete-herald
 
+# These provide what a target needs of this machine, or say what is missing, before anything large is compiled.
+PREPARE := $(addprefix prepare/,demo cluster test check kernels)
+
+.PHONY: $(PREPARE)
+$(PREPARE): prepare/%:
+	@[ "$$(uname)" = Linux ] || { echo "error: make $* needs Linux: run it in a virtual machine"; exit 1; }
+	@echo "checking this machine"
+	@$(GO) build -o dist/tools/ ./e2etest/machine/prepare 2>&1 | sed '/^go: downloading/d'
+	@dist/tools/prepare $* $(if $(filter kernels,$*),$(KERNELS))
+
 .PHONY: demo
-demo: build ## show Herald on hosts that this machine makes for it; they stay up (root)
+demo: prepare/demo build ## show Herald on hosts that this machine makes for it; they stay up (root)
 	@bin/demo --name $(LAB)
 
 .PHONY: cluster
-cluster: build images-host ## the same on Kubernetes with containers, which takes long to be built the first time (root)
+cluster: prepare/cluster build images-host ## the same on Kubernetes with containers, which takes long to be built the first time (root)
 	@bin/demo --containers --name $(LAB)
 
 .PHONY: test
-test: ## test the code, and speakers on hosts (root, or many tests are skipped)
+test: prepare/test ## test the code, and speakers on hosts (root, or many tests are skipped)
 	@.ci/test unit networks
 
 .PHONY: check
-check: build images-host ## run what CI runs beside `make test`: lint race fuzz e2e histories situations (root)
+check: prepare/check build images-host ## run what CI runs beside `make test`: lint race fuzz e2e histories situations (root)
 	@bin/lab tools --network flannel # no test measures anything while these are built
 	@.ci/test lint race fuzz e2e-demo e2e-light e2e-timers e2e-dhcp e2e-routing e2e-nodes e2e-containers histories-fixed situations-serial situations-parallel
 
@@ -168,7 +178,7 @@ vulnerabilities: ## look for known vulnerabilities in what the programs call (as
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(GOVULNCHECK_FLAGS) ./controller ./speaker ./heraldctl
 
 # What needs a cluster, or hosts of its own.
-CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/networks|/kubeadm|/histories|/dhcp|/routing|/nodes)?
+CLUSTER = e2etest(/lab|/lifecycle|/docs|/situations|/migration|/conformance|/networks|/kubeadm|/histories|/dhcp|/routing|/nodes|/kernels)?
 # What needs programs or libraries that are built or installed for it alone: helm, promtool, Chromium, Kubernetes' validation, images.
 TOOLS = charts|config/crd|config/monitoring|e2etest/browser|internal/tools/oci/mk(images|release)
 UNIT = $$($(GO) list ./... | grep -v -x -E 'heraldlb.io/herald/($(CLUSTER))')
@@ -281,8 +291,29 @@ $(NETWORKS): plugins/%: images-host
 plugins/oldest-kubernetes: images-host
 	$(GO) test -count=1 -timeout 60m -run '^TestTheManifest|^TestUpgrade|^TestNothingIsLost' -v ./e2etest/lifecycle -kubernetes 1.32
 
+# Series of Debian's kernel, or .deb files.
+KERNELS ?= 6.1 6.12
+# The packages whose tests make hosts, and those that use other functions of the kernel.
+KERNEL_TESTS = $$(grep -rlE --include='*_test.go' 'nettest\.(Main|NewHost|NeedNamespaces)\(' ./internal ./speaker | xargs dirname | sort -u) \
+	./internal/idle ./internal/privilege ./internal/sockets ./internal/steering/conntrack ./e2etest/machine ./e2etest/kernels
+
+.PHONY: kernels guest
+kernels: prepare/kernels build guest ## run the demo and the tests that depend on the kernel on Debian's kernels, in qemu (root)
+	@$(MAKE) --no-print-directory -k -j2 $(addprefix kernels/,$(KERNELS))
+
+guest: ## build bin/guest, which runs a command on another kernel
+	@$(COMPILE) -o bin/ ./e2etest/kernels/guest
+
+# The demo and each package have a virtual machine of their own, so that none finds the modules of another. The tests with
+# a full BGP table only compute, for minutes without KVM.
+kernels/%: GUEST = '$(CURDIR)/bin/guest' '$(if $(filter %.deb,$*),$(abspath $*),$*)'
+kernels/%: LABEL = 2>&1 | sed -u 's/^/$(notdir $*): /'
+kernels/%:
+	@$(GUEST) bin/demo $(LABEL)
+	@$(GO) tool gotestsum --format pkgname -- -vet=off -count=1 -p 1 -timeout 60m -skip '^TestFullTable' -exec "$(GUEST)" $(KERNEL_TESTS) $(LABEL)
+
 .PHONY: test-long
-test-long: lifecycle docs migration conformance kubeadm plugins ## run the tests that are too long for CI (root; an hour or more)
+test-long: prepare/check lifecycle docs migration conformance kubeadm plugins kernels ## run the tests that are too long for CI (root; an hour or more)
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=1m
 	$(GO) test -count=1 -timeout 60m -run '^TestSimulation$$' ./internal/planner/owner -simulation.histories 50000
 	$(GO) test -count=1 -timeout 60m -run '^TestRandomHistoriesMatchTheModel$$' ./internal/ipam -rapid.checks 100000
