@@ -45,6 +45,10 @@ spec:
         - name: STREAM_INTERVAL
           value: {{json .StreamInterval.String}}
 {{- end}}
+{{- if .KeepAlive}}
+        - name: KEEPALIVE
+          value: {{json .KeepAlive.String}}
+{{- end}}
         ports:
         - {name: http, containerPort: 8080}
         - {name: echo, containerPort: 7000}

@@ -30,6 +30,7 @@ type Deployment struct {
 	NodeSelector     map[string]string
 	TerminationDelay time.Duration // how long a terminating pod keeps serving; 0: the application's default
 	StreamInterval   time.Duration // the time between two lines of the stream port; 0: the application's default
+	KeepAlive        time.Duration // the silence after which a pod sends a TCP keepalive; 0: the application's default
 	// ReadinessFailures is how many probes in a row must fail, one each second, until a pod is not ready. Default 1.
 	ReadinessFailures int
 }

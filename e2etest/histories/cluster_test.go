@@ -158,6 +158,7 @@ func (c *cluster) placePods(nodes []string) {
 	pods := app.Deployment{
 		Replicas: len(nodes), NodeSelector: map[string]string{podLabel: "yes"},
 		ReadinessFailures: 3, StreamInterval: busyInterval, // for a busy machine
+		KeepAlive: time.Hour, // an idle client would answer a keepalive, and so no longer be idle
 	}
 	c.check(c.lab.Apply(c.Context(), pods.Manifest()))
 }

@@ -21,8 +21,6 @@ const (
 	endpointsFollow = 40 * time.Second
 	// answerTime is how long a connection has to show that it is alive or reset.
 	answerTime = 5 * time.Second
-	// serverKeepAlive is after how long a silence the test application sends a keepalive, as Go does by default.
-	serverKeepAlive = 15 * time.Second
 	// containerRestart limits the time until the liveness probe restarts a frozen steering container. Until then, a
 	// further fault can make connections hang: see docs/steering.md.
 	containerRestart = 20 * time.Second
@@ -98,7 +96,6 @@ func (p *player) outcomes(step plan.Step, served map[plan.Service]time.Time) map
 	outcomes := map[*connection]plan.Outcome{}
 	p.clients.updateEntries()
 	for _, c := range p.clients.all() {
-		c.Probed = time.Since(*c.lastLine.Load()) > serverKeepAlive-time.Second
 		wait := connectTimeout
 		if since, ok := served[c.Service]; ok && step.Least(c.Connection) > plan.Hangs {
 			wait = answerTime + max(0, time.Until(c.nextRetransmission(since)))

@@ -35,8 +35,6 @@ type Connection struct {
 	// Entries are all nodes to which the network has sent packets of the client. Without the container, a connection
 	// survives only while this is one node.
 	Entries []string
-	// Probed means that it was silent for so long that its server may have sent a keepalive.
-	Probed bool
 }
 
 // Least returns the worst outcome that a connection may have after the step.
@@ -77,7 +75,7 @@ func (s Step) survives(c Connection) bool {
 	case s.Kind == RemoveContainer: // nothing passes packets to another node any more
 		return c.Node == c.Entries[0]
 	case s.forgets(c.Node): // the kernel picks a connection up if the client sends first, and there is one pod to choose
-		return c.Use == Idle && !c.Probed && c.Service.Local && !c.Service.AllNodes
+		return c.Use == Idle && c.Service.Local && !c.Service.AllNodes
 	}
 	return true
 }

@@ -12,8 +12,6 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 	cluster := func(use Use, node, podNode string, entries ...string) Connection {
 		return Connection{Use: use, Node: node, PodNode: podNode, Entries: entries}
 	}
-	probed := local(Idle, "n1")
-	probed.Probed = true
 	fromPod := Connection{Use: Outgoing, Node: "n1", PodNode: "n1"}
 	for _, tc := range []struct {
 		name          string
@@ -35,7 +33,6 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"its node dies, and the next may choose the dead pod", []Event{on(PowerFailure, "n1")}, cluster(Busy, "n1", "n2", "n1", "n3"), Hangs, Hangs},
 		{"its node dies, and it sends later", []Event{on(PowerFailure, "n1")}, cluster(Idle, "n1", "n1", "n1", "n3"), Reset, Reset},
 		{"its node forgets it, and has one pod", []Event{on(FlushConntrack, "n1")}, local(Idle, "n1"), Alive, Alive},
-		{"its node forgets it, and its server sends first", []Event{on(FlushConntrack, "n1")}, probed, Reset, Reset},
 		{"its node forgets it, and has a choice", []Event{on(FlushConntrack, "n3")}, cluster(Idle, "n3", "n1", "n3"), Hangs, Hangs},
 		{"a node has lost its rules", []Event{on(FlushRuleset, "n3")}, local(Idle, "n1"), Hangs, Hangs},
 		{"a frozen kube-proxy misses a death", []Event{frozen(KubeProxy, "n3"), on(PowerFailure, "n2")}, cluster(Idle, "n3", "n1", "n3"), Hangs, Hangs},
