@@ -24,7 +24,10 @@ type Needs struct {
 
 var (
 	// Hosts is for network namespaces with switches, without a cluster.
-	Hosts = Needs{[]parts.SystemProgram{parts.NFT, parts.IP}, []Module{veth, bridge, conntrack, nftables}}
+	Hosts = Needs{
+		Programs: []parts.SystemProgram{parts.NFT, parts.IP, {Name: "sysctl", Package: "procps"}},
+		Modules:  []Module{veth, bridge, conntrack, nftables},
+	}
 	// Lab is for every lab, and enough for a light one.
 	Lab = Hosts.And(Needs{Modules: []Module{overlay, bridgeFilter}})
 	// Containers is for a lab with containers.

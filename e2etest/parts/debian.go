@@ -141,7 +141,10 @@ func (c Cache) Kubectl(ctx context.Context) (string, error) {
 		return path, nil
 	}
 	dir, err := c.once(ctx, "kubectl", "kubernetes-client-v1", func(dir string) error { return c.unpack(ctx, "kubernetes-client", dir) })
-	return filepath.Join(dir, "usr/bin/kubectl"), err
+	if err != nil { // Ubuntu has no such package
+		return "", fmt.Errorf("%w; or put any kubectl into the PATH", err)
+	}
+	return filepath.Join(dir, "usr/bin/kubectl"), nil
 }
 
 // libraryPath returns the directories with shared libraries of an unpacked package.
