@@ -165,6 +165,13 @@ func (c *cluster) isHealthy() {
 // moveTo moves the addresses to a node.
 func (c *cluster) moveTo(node string) {
 	c.Helper()
+	c.eventually(func(ctx context.Context) error { // speakers answer for an address before they report it
+		reports, err := c.Kube.Discovery().RESTClient().Get().AbsPath("/apis/heraldlb.io/v1beta1/announcementslices").DoRaw(ctx)
+		if err == nil && strings.Count(string(reports), `"Owner"`) < len(c.addrs) {
+			err = fmt.Errorf("not all addresses have an owner: %s", reports)
+		}
+		return err
+	})
 	c.must(c.heraldctl("move", c.addrs[0].String(), c.addrs[1].String(), "--to", node))
 	c.ownedBy(node)
 }
