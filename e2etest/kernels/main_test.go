@@ -167,7 +167,7 @@ func (c *cluster) moveTo(node string) {
 	c.Helper()
 	c.eventually(func(ctx context.Context) error { // speakers answer for an address before they report it
 		reports, err := c.Kube.Discovery().RESTClient().Get().AbsPath("/apis/heraldlb.io/v1beta1/announcementslices").DoRaw(ctx)
-		if err == nil && strings.Count(string(reports), `"Owner"`) < len(c.addrs) {
+		if err == nil && strings.Count(string(reports), `"role":"Owner"`) < len(c.addrs) {
 			err = fmt.Errorf("not all addresses have an owner: %s", reports)
 		}
 		return err

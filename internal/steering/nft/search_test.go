@@ -134,6 +134,10 @@ func (c *cluster) settled(count func() int) int {
 // strays sends packets of connections that do not exist to a port of the first address.
 func strays(t *testing.T, c *cluster, n int, port uint16, flags byte) {
 	raw, client := c.rawTCP(), c.hosts.Host(lab.Client).IPv4
+	// The limit on searches counts them when they end. With the usual buffer, hundreds can begin before ksoftirqd ends one.
+	if err := unix.SetsockoptInt(raw, unix.SOL_SOCKET, unix.SO_SNDBUF, 2048); err != nil {
+		t.Fatal(err)
+	}
 	for i := range n {
 		send(t, raw, segment(netip.AddrPortFrom(client, uint16(1024+i)), netip.AddrPortFrom(vips[0], port), 1, 1, flags))
 	}
