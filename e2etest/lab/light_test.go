@@ -70,7 +70,9 @@ func TestLightLabBehavesLikeARealCluster(t *testing.T) {
 	defer listener.Close()
 	must(t, l.Apply(ctx, []byte(greeters)))
 	pid, _ := nextGreeter(t, listener)
-	path := func(host, file string) string { return fmt.Sprintf("/proc/%d/root%s", l.rec.Hosts[host].Init.PID, file) }
+	path := func(host, file string) string {
+		return fmt.Sprintf("/proc/%d/root%s", l.rec.Hosts[host].Init.PID, file)
+	}
 
 	t.Run("no host shares /run with the machine", func(t *testing.T) {
 		machines, err := os.Stat("/run")

@@ -26,8 +26,8 @@ import (
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
-	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/lab/pki"
+	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
 )
