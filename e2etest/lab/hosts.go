@@ -14,10 +14,11 @@ import (
 )
 
 // Hosts are the nodes, the client and the router of a lab with their networks, without any cluster programs. They start
-// within a second. Each has its own network namespace and shares everything else with the machine. The namespaces have
-// no names, so any number of Hosts can exist at a time, and they end with this process at the latest.
+// within a second. Each has its own network and its own /run, and shares everything else with the machine. The namespaces
+// have no names, so any number of Hosts can exist at a time, and they end with this process at the latest.
 type Hosts struct {
-	net *network
+	net        *network
+	namespaces map[string][]namespace.Handle // by host
 }
 
 var provideForHosts = sync.OnceValue(func() error {
@@ -35,14 +36,12 @@ func NewHosts(ctx context.Context, o Options) (*Hosts, error) {
 			hosts = append(hosts, h)
 		}
 	}
-	all := &Hosts{newNetwork(hosts)}
+	all := &Hosts{newNetwork(hosts), map[string][]namespace.Handle{}}
 	for _, h := range hosts {
-		ns, err := namespace.NewNet()
-		if err != nil {
+		if err := all.add(h.Name); err != nil {
 			all.Close()
 			return nil, fmt.Errorf("host %s: %w", h.Name, err)
 		}
-		all.net.ns[h.Name] = ns
 	}
 	if err := all.net.build(); err != nil {
 		all.Close()
@@ -51,10 +50,24 @@ func NewHosts(ctx context.Context, o Options) (*Hosts, error) {
 	return all, nil
 }
 
+func (h *Hosts) add(host string) error {
+	links, err := namespace.NewNet()
+	if err != nil {
+		return err
+	}
+	files, err := namespace.NewMount("/run")
+	if err != nil {
+		links.File.Close()
+		return err
+	}
+	h.net.ns[host], h.namespaces[host] = links, []namespace.Handle{links, files}
+	return nil
+}
+
 // Close releases the hosts. Each one exists until no process or socket is in it.
 func (h *Hosts) Close() {
-	for _, ns := range h.net.ns {
-		ns.File.Close()
+	for _, ns := range h.namespaces {
+		namespace.Close(ns)
 	}
 }
 
@@ -76,12 +89,12 @@ func (h *Hosts) Block(ctx context.Context, target string) error { return h.net.b
 // Heal is Lab.Heal.
 func (h *Hosts) Heal(ctx context.Context, target string) error { return h.net.heal(ctx, target) }
 
-// InNet is Lab.InNet.
+// InNet is namespace.Run on a host, in the directory /.
 func (h *Hosts) InNet(host string, f func() error) error {
 	if _, err := findHost(h.net.hosts, host); err != nil {
 		return err
 	}
-	return h.net.inside(host, f)
+	return namespace.Run(h.namespaces[host], f)
 }
 
 // Dialer is Lab.Dialer.
@@ -92,10 +105,10 @@ func (h *Hosts) Dialer(host string) func(ctx context.Context, network, addr stri
 	})
 }
 
-// Start is namespace.Start on a host.
+// Start is namespace.Start on a host, in the directory /.
 func (h *Hosts) Start(host string, cmd *exec.Cmd) (<-chan error, error) {
 	if _, err := findHost(h.net.hosts, host); err != nil {
 		return nil, err
 	}
-	return namespace.Start([]namespace.Handle{h.net.ns[host]}, cmd)
+	return namespace.Start(h.namespaces[host], cmd)
 }

@@ -124,6 +124,20 @@ func TestStartRunsACommandOnItsHost(t *testing.T) {
 	}
 }
 
+func TestEachHostHasItsOwnRunDirectory(t *testing.T) {
+	h := newHosts(t, Options{Nodes: 2})
+	file := "/run/" + randomName()
+	defer os.Remove(file)
+	ended, err := h.Start("n1", exec.Command("touch", file))
+	must(t, err)
+	must(t, <-ended)
+	find := func() error { return unix.Access(file, unix.F_OK) }
+	must(t, h.InNet("n1", find))
+	if h.InNet("n2", find) == nil || find() == nil {
+		t.Error("n2 or the machine has a file of n1")
+	}
+}
+
 // ownsHosts, as the name of a lab to own, makes this program the owner of hosts.
 const ownsHosts = "/hosts"
 

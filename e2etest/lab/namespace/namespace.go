@@ -85,6 +85,25 @@ func NewUTS(hostname string) (Handle, error) {
 	return h, err
 }
 
+// NewMount creates a namespace in which a directory is empty. All other files are the machine's.
+func NewMount(empty string) (Handle, error) {
+	var h Handle
+	err := Run(nil, func() (err error) {
+		if err = unix.Unshare(unix.CLONE_NEWNS); err == nil {
+			err = unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, "") // otherwise, the machine would get the next mount too
+		}
+		if err == nil {
+			err = unix.Mount("tmpfs", empty, "tmpfs", 0, "mode=755")
+		}
+		if err != nil {
+			return fmt.Errorf("make mount namespace: %w", err)
+		}
+		h, err = Open(Mount, "/proc/thread-self/ns/mnt")
+		return err
+	})
+	return h, err
+}
+
 // Of opens namespaces of the process with that PID in /proc.
 func Of(pid int, kinds ...Kind) ([]Handle, error) {
 	var hs []Handle
