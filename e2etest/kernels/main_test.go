@@ -195,8 +195,10 @@ func (c *cluster) hold() (areAlive func()) {
 	c.Helper()
 	var holders []*probe.Holder
 	for _, a := range c.addrs {
-		to := netip.AddrPortFrom(a, app.EchoPort).String()
-		h, err := probe.Hold(c.Context(), probe.HoldConfig{Dial: c.Lab.Dialer(lab.Remote), Address: to, Count: 10, Echo: 250 * time.Millisecond})
+		h, err := probe.Hold(c.Context(), probe.HoldConfig{
+			Dial: c.Lab.Dialer(lab.Remote), Address: netip.AddrPortFrom(a, app.EchoPort).String(),
+			Count: 10, Echo: 250 * time.Millisecond,
+		})
 		c.must(err)
 		holders = append(holders, h)
 	}

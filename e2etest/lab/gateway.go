@@ -81,9 +81,8 @@ func (n *network) connectGateway() error {
 			return fmt.Errorf("firewall of %s: %w", host, err)
 		}
 		// Connections that the firewall has not seen begin are invalid.
-		if err := n.inside(host, func() error {
-			return writeSysctls([]sysctl{{name: "net/netfilter/nf_conntrack_tcp_loose", value: "0"}})
-		}); err != nil {
+		strict := []sysctl{{name: "net/netfilter/nf_conntrack_tcp_loose", value: "0"}}
+		if err := n.inside(host, func() error { return writeSysctls(strict) }); err != nil {
 			return fmt.Errorf("firewall of %s: %w", host, err)
 		}
 	}
