@@ -38,7 +38,7 @@ func (s *supervisor) kill(ctx context.Context, target string) error {
 		return s.stopProcess(target)
 	}
 	if strings.Contains(target, "/") {
-		return s.signalContainers(ctx, target, "-KILL")
+		return s.signalContainers(ctx, target, "KILL")
 	}
 	return s.killNode(ctx, target)
 }
@@ -58,9 +58,9 @@ func (s *supervisor) setFrozen(ctx context.Context, name string, frozen bool) er
 		return d.freeze(frozen)
 	}
 	if frozen {
-		return s.signalContainers(ctx, name, "-STOP")
+		return s.signalContainers(ctx, name, "STOP")
 	}
-	return s.signalContainers(ctx, name, "-CONT")
+	return s.signalContainers(ctx, name, "CONT")
 }
 
 // signalContainers sends a signal to all processes of the running containers of a name on a node.
@@ -81,10 +81,22 @@ func (s *supervisor) signalContainers(ctx context.Context, name, signal string) 
 	if len(pids) == 0 {
 		return fmt.Errorf("process %s: node %s runs no container %q; see lab kubectl get pods -A -o wide", name, host, container)
 	}
-	if _, err := runIn(ctx, ns, "", append([]string{"/bin/kill", signal}, pids...)...); err != nil {
+	if err := signalProcesses(ctx, ns, signal, pids); err != nil {
 		return fmt.Errorf("process %s: %w", name, err)
 	}
 	return nil
+}
+
+// signalProcesses sends a signal, such as TERM, to processes. It ignores those that have ended since they were listed.
+func signalProcesses(ctx context.Context, ns []namespace.Handle, signal string, pids []string) error {
+	return forEachProcess(ctx, ns, pids, "kill -s "+signal+" $pid || [ ! -e /proc/$pid ]")
+}
+
+// forEachProcess runs a shell command with each $pid, until one fails.
+func forEachProcess(ctx context.Context, ns []namespace.Handle, pids []string, command string) error {
+	shell := []string{"/bin/sh", "-ec", "for pid; do " + command + "; done", "sh"}
+	_, err := runIn(ctx, ns, "", append(shell, pids...)...)
+	return err
 }
 
 // containerProcesses lists the PIDs, inside the node, of all running containers whose whole name matches a regular expression.

@@ -3,9 +3,12 @@ package lab
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"os"
+	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -228,4 +231,20 @@ func shutDownAndStart(t *testing.T, c cluster) {
 		t.Fatal(err)
 	}
 	eventually(t, 30*time.Second, "the pod is restarted", func() error { return c.podReady(t, "n1", 2) })
+}
+
+func TestSignalIgnoresProcessesThatHaveEnded(t *testing.T) {
+	ended, running := exec.Command("true"), exec.CommandContext(t.Context(), "sleep", "30")
+	must(t, ended.Run())
+	must(t, running.Start())
+	gone, alive := strconv.Itoa(ended.Process.Pid), strconv.Itoa(running.Process.Pid)
+	pids := []string{gone, alive, gone}
+
+	if signalProcesses(t.Context(), nil, "UNKNOWN", pids) == nil {
+		t.Error("no error for a signal that cannot be sent")
+	}
+	must(t, signalProcesses(t.Context(), nil, "TERM", pids))
+	if err := running.Wait(); fmt.Sprint(err) != "signal: terminated" {
+		t.Errorf("the running process ended with %v, want SIGTERM", err)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -68,11 +67,16 @@ func (s *supervisor) terminateContainers(ctx context.Context, node string) error
 	if err != nil {
 		return fmt.Errorf("node %s: %w", node, err)
 	}
-	// SIGCONT is for frozen processes. A process that has ended has no executable, even before its parent has noticed.
-	const script = `kill -TERM "$@"; kill -CONT "$@"; for pid; do while [ -e /proc/$pid/exe ]; do sleep 0.05; done; done`
+	for _, signal := range []string{"TERM", "CONT"} { // CONT is for frozen processes
+		if err := signalProcesses(ctx, ns, signal, pids); err != nil {
+			return fmt.Errorf("node %s: %w", node, err)
+		}
+	}
+	// A process that has ended has no executable, even before its parent has noticed.
+	const waitForEnd = "while [ -e /proc/$pid/exe ]; do sleep 0.05; done"
 	ctx, cancel := context.WithTimeout(ctx, shutdownGrace)
 	defer cancel()
-	if _, err := runIn(ctx, ns, "", slices.Concat([]string{"/bin/sh", "-c", script, "sh"}, pids)...); err != nil && ctx.Err() == nil {
+	if err := forEachProcess(ctx, ns, pids, waitForEnd); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("node %s: %w", node, err)
 	}
 	return nil
