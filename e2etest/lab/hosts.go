@@ -17,8 +17,8 @@ import (
 // within a second. Each has its own network and its own /run, and shares everything else with the machine. The namespaces
 // have no names, so any number of Hosts can exist at a time, and they end with this process at the latest.
 type Hosts struct {
-	net        *network
-	namespaces map[string][]namespace.Handle // by host
+	net    *network
+	mounts map[string]namespace.Handle // by host
 }
 
 var provideForHosts = sync.OnceValue(func() error {
@@ -36,7 +36,7 @@ func NewHosts(ctx context.Context, o Options) (*Hosts, error) {
 			hosts = append(hosts, h)
 		}
 	}
-	all := &Hosts{newNetwork(hosts), map[string][]namespace.Handle{}}
+	all := &Hosts{newNetwork(hosts), map[string]namespace.Handle{}}
 	for _, h := range hosts {
 		if err := all.add(h.Name); err != nil {
 			all.Close()
@@ -60,14 +60,18 @@ func (h *Hosts) add(host string) error {
 		links.File.Close()
 		return err
 	}
-	h.net.ns[host], h.namespaces[host] = links, []namespace.Handle{links, files}
+	h.net.ns[host], h.mounts[host] = links, files
 	return nil
+}
+
+func (h *Hosts) namespaces(host string) []namespace.Handle {
+	return []namespace.Handle{h.net.ns[host], h.mounts[host]}
 }
 
 // Close releases the hosts. Each one exists until no process or socket is in it.
 func (h *Hosts) Close() {
-	for _, ns := range h.namespaces {
-		namespace.Close(ns)
+	for host := range h.mounts {
+		namespace.Close(h.namespaces(host))
 	}
 }
 
@@ -94,7 +98,7 @@ func (h *Hosts) InNet(host string, f func() error) error {
 	if _, err := findHost(h.net.hosts, host); err != nil {
 		return err
 	}
-	return namespace.Run(h.namespaces[host], f)
+	return namespace.Run(h.namespaces(host), f)
 }
 
 // Dialer is Lab.Dialer.
@@ -110,5 +114,5 @@ func (h *Hosts) Start(host string, cmd *exec.Cmd) (<-chan error, error) {
 	if _, err := findHost(h.net.hosts, host); err != nil {
 		return nil, err
 	}
-	return namespace.Start(h.namespaces[host], cmd)
+	return namespace.Start(h.namespaces(host), cmd)
 }

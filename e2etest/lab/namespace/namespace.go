@@ -58,47 +58,36 @@ func Open(kind Kind, path string) (Handle, error) {
 
 // NewNet creates a network namespace, which exists until its handle is closed and no process or socket is in it.
 func NewNet() (Handle, error) {
-	var h Handle
-	err := Run(nil, func() (err error) {
-		if err = unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("make net namespace: %w", err)
-		}
-		h, err = Open(Net, "/proc/thread-self/ns/net")
-		return err
-	})
-	return h, err
+	return create(Net, func() error { return nil })
 }
 
 // NewUTS creates a namespace with another host name.
 func NewUTS(hostname string) (Handle, error) {
-	var h Handle
-	err := Run(nil, func() (err error) {
-		if err = unix.Unshare(unix.CLONE_NEWUTS); err == nil {
-			err = unix.Sethostname([]byte(hostname))
-		}
-		if err != nil {
-			return fmt.Errorf("make uts namespace: %w", err)
-		}
-		h, err = Open(UTS, "/proc/thread-self/ns/uts")
-		return err
-	})
-	return h, err
+	return create(UTS, func() error { return unix.Sethostname([]byte(hostname)) })
 }
 
 // NewMount creates a namespace in which a directory is empty. All other files are the machine's.
 func NewMount(empty string) (Handle, error) {
+	return create(Mount, func() error {
+		// Without this, the machine would get the next mount too.
+		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+			return err
+		}
+		return unix.Mount("tmpfs", empty, "tmpfs", 0, "mode=755")
+	})
+}
+
+// create creates a namespace, and calls setUp inside it.
+func create(kind Kind, setUp func() error) (Handle, error) {
 	var h Handle
 	err := Run(nil, func() (err error) {
-		if err = unix.Unshare(unix.CLONE_NEWNS); err == nil {
-			err = unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, "") // otherwise, the machine would get the next mount too
-		}
-		if err == nil {
-			err = unix.Mount("tmpfs", empty, "tmpfs", 0, "mode=755")
+		if err = unix.Unshare(int(kind)); err == nil {
+			err = setUp()
 		}
 		if err != nil {
-			return fmt.Errorf("make mount namespace: %w", err)
+			return fmt.Errorf("make %s namespace: %w", kind.file(), err)
 		}
-		h, err = Open(Mount, "/proc/thread-self/ns/mnt")
+		h, err = Open(kind, "/proc/thread-self/ns/"+kind.file())
 		return err
 	})
 	return h, err
