@@ -122,7 +122,6 @@ func TestMisbehavingPeersDoNotAffectOthers(t *testing.T) {
 
 // After each refusal, GoBGP waits twice as long, up to two minutes.
 func TestRetryIsQuickAfterManyRefusals(t *testing.T) {
-	t.Parallel()
 	h := newHost(t, "refuse0", []string{"198.18.90.11/24"}, []string{"198.18.90.1/24"})
 	refused := make(chan struct{})
 	router(h, "198.18.90.1", func(c net.Conn) {

@@ -112,7 +112,6 @@ func TestStoppedEngineIsRemovedFromMemory(t *testing.T) {
 	})
 }
 
-// Not in parallel: it looks for goroutines that other tests have too.
 func TestStoppedEngineOpensNoConnections(t *testing.T) {
 	h := newHost(t, "stop0", []string{"198.51.100.11/24"}, []string{"198.51.100.101/24"})
 	asked := make(chan struct{}, 1)

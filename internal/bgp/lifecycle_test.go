@@ -69,7 +69,6 @@ func (p pair) updates(t *testing.T) (bird, frr int) {
 }
 
 func TestOnlyChangesAreSent(t *testing.T) {
-	t.Parallel()
 	p := newPair(t, "only", 10, "ipv4 { import all; export none; }; ipv6 { import all; export none; };", "", "remote-as 64513")
 	peers := peersOf(t,
 		"bird {peerAddress: 198.18.10.1, myASN: 64512, peerASN: 64513, connectTime: 2s}",
@@ -145,7 +144,6 @@ func TestOnlyChangesAreSent(t *testing.T) {
 }
 
 func TestRestartedPeerReceivesAllRoutes(t *testing.T) {
-	t.Parallel()
 	const plain = "ipv4 { import all; export none; };"
 	p := newPair(t, "back", 20, plain, "", "remote-as 64512")
 	s := newSpeaker(t)
@@ -171,7 +169,6 @@ func TestRestartedPeerReceivesAllRoutes(t *testing.T) {
 }
 
 func TestRoutesRemainWhenTheRouterIDChanges(t *testing.T) {
-	t.Parallel()
 	p := newPair(t, "id", 30, "graceful restart on; ipv4 { import all; export none; };", " bgp graceful-restart\n", "remote-as 64512")
 	peers := peersOf(t,
 		"bird {peerAddress: 198.18.30.1, myASN: 64512, peerASN: 64513, gracefulRestart: {}}",
@@ -197,7 +194,6 @@ func TestRoutesRemainWhenTheRouterIDChanges(t *testing.T) {
 }
 
 func TestRouterIDRemainsWhenItsPeerIsRemoved(t *testing.T) {
-	t.Parallel()
 	p := newPair(t, "giver", 70, "ipv4 { import all; export none; };", "", "remote-as 64512")
 	peers := peersOf(t,
 		"bird {peerAddress: 198.18.70.1, myASN: 64512, peerASN: 64513}",
@@ -215,7 +211,6 @@ func TestRouterIDRemainsWhenItsPeerIsRemoved(t *testing.T) {
 }
 
 func TestLongLivedGracefulRestart(t *testing.T) {
-	t.Parallel()
 	p := newPair(t, "ll", 40, "graceful restart on; long lived graceful restart on; ipv4 { import all; export none; };", " bgp graceful-restart\n bgp long-lived-graceful-restart stale-time 7200\n", "remote-as 64512")
 	peers := peersOf(t,
 		"bird {peerAddress: 198.18.40.1, myASN: 64512, peerASN: 64513, gracefulRestart: {restartTime: 1s, longLivedStaleTime: 1h}}",
@@ -243,7 +238,6 @@ func TestLongLivedGracefulRestart(t *testing.T) {
 }
 
 func TestRoutesRemainDuringARestartWithBFD(t *testing.T) {
-	t.Parallel()
 	const (
 		birdBGP = "graceful restart on; ipv4 { import all; export none; };"
 		frrBFD  = "\nbfd\n peer 198.18.51.11 local-address 198.18.51.1 interface keepf\n" + steadyFRR
@@ -293,7 +287,6 @@ func TestRoutesRemainDuringARestartWithBFD(t *testing.T) {
 // BIRD rejects an IPv6 route with an IPv4 next hop, and reports an invalid attribute. In this test, the session does not end, so that BIRD receives
 // all that was sent before the end.
 func TestPeerThatLosesAFamilyReceivesNoInvalidRoutes(t *testing.T) {
-	t.Parallel()
 	h := newHost(t, "lose", []string{"198.18.90.11/24", "2001:db8:90::11/64"}, []string{"198.18.90.1/24", "2001:db8:90::1/64"})
 	router := newBIRD(h, "log \"messages\" all;\n"+birdOf(90, "ipv4 { import all; export none; }; ipv6 { import all; export none; };"))
 	both := peersOf(t, "bird {peerAddress: 198.18.90.1, myASN: 64512, peerASN: 64513, connectTime: 2s, families: [IPv4, IPv6]}")

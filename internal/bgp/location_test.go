@@ -212,7 +212,6 @@ func TestListAddressesCostsOneRequest(t *testing.T) {
 	}
 }
 
-// Not in parallel: other tests of the process could not open files in this time.
 func TestSessionsRemainWhileTheNodesNetworkCannotBeRead(t *testing.T) {
 	h := newHost(t, "up0", nodeAddresses, routerAddresses)
 	b := newBIRD(h, `protocol bgp four { local 192.0.2.1 as 64513; neighbor 192.0.2.11 as 64512; passive; ipv4 { import all; export none; }; ipv6 { import all; export none; }; }`)

@@ -202,7 +202,6 @@ func configureFRR(r *rack, ways ...way) string {
 }
 
 func TestSessions(t *testing.T) {
-	t.Parallel()
 	racks := []*rack{
 		{link: "bird", subnet: 51, configure: configureBIRD, start: func(h *host, conf string) func(string) string { return newBIRD(h, conf).route }},
 		{link: "frr", subnet: 52, configure: configureFRR, start: func(h *host, conf string) func(string) string { return newFRRWithKernel(h, conf).route }},

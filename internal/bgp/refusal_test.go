@@ -20,7 +20,6 @@ import (
 )
 
 func TestRefusalsOfFRR(t *testing.T) {
-	t.Parallel()
 	var ours, theirs []string
 	for _, n := range []string{"1", "2", "3", "4"} {
 		ours, theirs = append(ours, "198.51.100.1"+n+"/24"), append(theirs, "198.51.100.10"+n+"/24")
@@ -81,7 +80,6 @@ router bgp 64513
 
 // BIRD accepts no connections for a while after it has refused a session. Therefore, this test runs without GoBGP.
 func TestRefusalsOfBIRD(t *testing.T) {
-	t.Parallel()
 	h := newHost(t, "ask2", []string{"198.51.102.11/24", "198.51.102.12/24"}, []string{"198.51.102.101/24", "198.51.102.102/24"})
 	newBIRD(h, `
 protocol bgp node1 { local 198.51.102.101 as 64513; neighbor 198.51.102.11 as 64512; passive; error wait time 1, 1; ipv4 { import all; export none; }; ipv6 { mandatory; import all; export none; }; }
@@ -102,7 +100,6 @@ protocol bgp node2 { local 198.51.102.102 as 64513; neighbor 198.51.102.12 as 64
 }
 
 func TestRefusalBecauseOfAnotherProgramsSession(t *testing.T) {
-	t.Parallel()
 	p := newPair(t, "both", 80, "ipv4 { import all; export none; };", "", "remote-as 64512")
 	peers := peersOf(t,
 		"bird {peerAddress: 198.18.80.1, myASN: 64512, peerASN: 64513, connectTime: 2s}",

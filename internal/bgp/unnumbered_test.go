@@ -90,7 +90,6 @@ bfd
 }
 
 func TestUnnumberedFRR(t *testing.T) {
-	t.Parallel()
 	link := linkName()
 	h := newLink(t, link, "fe80::1/64")
 	f := newFRR(h, unnumberedFRR(link))
@@ -153,7 +152,6 @@ func (h *host) sendsTo(prefix string) string {
 }
 
 func TestUnnumberedBIRD(t *testing.T) {
-	t.Parallel()
 	link := linkName()
 	b := newBIRD(newLink(t, link, "fe80::1/64"), unnumberedBIRD(link))
 	s := newSpeaker(t)
@@ -175,7 +173,6 @@ protocol bgp nodes {
 }
 
 func TestRoutersWithTheSameLinkLocalAddressReceiveTheirOwnRoutes(t *testing.T) {
-	t.Parallel()
 	first, second := linkName(), linkName()
 	b := newBIRD(newLink(t, first, "fe80::1/64"), unnumberedBIRD(first))
 	c := newBIRD(newLink(t, second, "fe80::1/64"), unnumberedBIRD(second))
