@@ -78,10 +78,11 @@ func NeedNamespaces(t testing.TB) {
 	}
 }
 
-// Run runs this program with other arguments on a new node, and returns its exit code.
+// Run runs this program with other arguments on a new node, and returns its exit code. The tests of a node run
+// one at a time, because they share its interfaces, routes and ports.
 func Run(out io.Writer, args ...string) int {
 	runtime.LockOSThread() // Pdeathsig is sent when the thread that started the child ends
-	cmd := exec.Command("/proc/self/exe", args...)
+	cmd := exec.Command("/proc/self/exe", append([]string{"-test.parallel=1"}, args...)...)
 	cmd.Env = append(os.Environ(), onNode+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, out, out
 	// The tests are the first process of a PID namespace, so everything that they start ends with them. Linux gives each

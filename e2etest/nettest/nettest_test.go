@@ -26,3 +26,14 @@ func TestResetSysctlsIgnoresTheMachinesSettings(t *testing.T) {
 		return nil
 	})
 }
+
+func TestParallelTestsDoNotUseTheNodeAtTheSameTime(t *testing.T) {
+	for range 10 {
+		t.Run("same link", func(t *testing.T) {
+			t.Parallel()
+			h := NewHost(t)
+			h.Connect(Wire{Name: "lan0", Here: []string{"192.0.2.11/24"}, There: []string{"192.0.2.1/24"}})
+			h.Reaches("192.0.2.11")
+		})
+	}
+}
