@@ -21,19 +21,16 @@ import (
 
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
-// within calls f until it returns nil. After d, the test fails with the last error of f.
+// within is wait.Within with more time for large clusters, which are slow on a single machine.
 func within(t *testing.T, d time.Duration, f func(ctx context.Context) error) {
 	t.Helper()
-	if nodes > manyNodes { // on a single machine, they are slow
+	if nodes > manyNodes {
 		d *= 5
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), d) // t.Context ends before the cleanup
-	defer cancel()
-	if err := install.Until(ctx, func() error { return f(ctx) }); err != nil {
-		t.Fatal(err)
-	}
+	wait.Within(t, d, f)
 }
 
 // logHerald logs what explains a failure: what the speakers report, and the log of a component, controller or speaker.

@@ -14,6 +14,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/idle"
 )
 
@@ -202,7 +203,7 @@ func (c *cluster) measure(b *testing.B, f fault, subjects ...subject) {
 func (c *cluster) countMistakes(b *testing.B) (report func()) {
 	b.Helper()
 	count := func() (alarms, leaves float64) {
-		until(b, func(ctx context.Context) (err error) {
+		wait.Within(b, patience, func(ctx context.Context) (err error) {
 			if alarms, err = c.metric(ctx, "speaker", "herald_gossip_false_alarms_total", ""); err == nil {
 				leaves, err = c.metric(ctx, "speaker", "herald_gossip_members_lost_total", "")
 			}
@@ -233,7 +234,7 @@ func (c *cluster) start(b *testing.B, s subject) {
 	check(b, c.Apply(b.Context(), peer))
 	b.Cleanup(func() {
 		check(b, install.Delete(context.Background(), c.Lab, peer))
-		until(b, func(ctx context.Context) error { return c.nextHops(ctx, s.address, 0) }) // the next peer has new routes
+		wait.Within(b, patience, func(ctx context.Context) error { return c.nextHops(ctx, s.address, 0) }) // the next peer has new routes
 	})
 }
 
@@ -242,7 +243,7 @@ func (c *cluster) start(b *testing.B, s subject) {
 func (c *cluster) round(b *testing.B, f fault, s subject, i int) (gap time.Duration, failed, broken int) {
 	b.Helper()
 	node, from := c.Nodes()[i%len(c.Nodes())], lab.Remote
-	until(b, func(ctx context.Context) error { return c.settled(ctx, s) })
+	wait.Within(b, patience, func(ctx context.Context) error { return c.settled(ctx, s) })
 	time.Sleep(calm)
 	if !s.routed() {
 		node, from = c.owner(b, s.address), lab.Client
@@ -253,7 +254,7 @@ func (c *cluster) round(b *testing.B, f fault, s subject, i int) (gap time.Durat
 	established, err := probe.Hold(b.Context(), probe.HoldConfig{Dial: dial, Address: netip.AddrPortFrom(s.address, app.StreamPort).String(), Count: held})
 	check(b, err)
 	defer established.Stop()
-	until(b, func(ctx context.Context) error { return news.Wait(ctx, 50) })
+	wait.Within(b, patience, func(ctx context.Context) error { return news.Wait(ctx, 50) })
 
 	// The time since the last heartbeat decides much of the result. The rounds cover all such times evenly.
 	time.Sleep(idle.Within(idle.Tick) + idle.Tick*time.Duration(i)/time.Duration(*rounds))
@@ -318,7 +319,7 @@ func (c *cluster) nextHops(ctx context.Context, address netip.Addr, n int) error
 // owner waits until one node answers for an address, and returns it.
 func (c *cluster) owner(b *testing.B, address netip.Addr) (node string) {
 	b.Helper()
-	until(b, func(ctx context.Context) error {
+	wait.Within(b, patience, func(ctx context.Context) error {
 		answers, err := c.Responders(ctx, address, 5)
 		if err == nil && len(answers) != 1 {
 			err = fmt.Errorf("%v answer for %s", answers, address)

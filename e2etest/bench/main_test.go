@@ -116,13 +116,8 @@ func report(b *testing.B, times []time.Duration) {
 	b.ReportMetric(slices.Max(times).Seconds(), "max-s")
 }
 
-// until repeats f until it returns nil, for at most three minutes.
-func until(b *testing.B, f func(ctx context.Context) error) {
-	b.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute) // the benchmark's context ends before its cleanup
-	defer cancel()
-	check(b, install.UntilEvery(ctx, 200*time.Millisecond, func() error { return f(ctx) }))
-}
+// patience limits each wait.
+const patience = 3 * time.Minute
 
 func check(b *testing.B, err error) {
 	b.Helper()

@@ -13,6 +13,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // The addresses of other programs. They are in no pool of Herald's.
@@ -77,7 +78,7 @@ func frr(name string, port int, neighbor string) subject {
 `, c.Host(node).IPv4, c.Host(lab.Router).IPv4, port, neighbor, frrAddress)},
 		} {
 			if daemon.name == "bfdd" { // Herald uses BFD's port until its sessions have ended
-				until(b, func(ctx context.Context) error {
+				wait.Within(b, patience, func(ctx context.Context) error {
 					out, err := c.Command(ctx, node, "ss", "-Huln", "sport = :3784").Output()
 					if err == nil && len(out) > 0 {
 						err = fmt.Errorf("BFD's port is in use on %s: %s", node, out)
@@ -91,7 +92,7 @@ func frr(name string, port int, neighbor string) subject {
 				command = append(command, "-p", "0") // it listens on no port
 			}
 			c.run(b, node, command)
-			until(b, func(context.Context) error {
+			wait.Within(b, patience, func(context.Context) error {
 				_, err := parts.AskFRR(dir, daemon.name, "show version")
 				return err
 			})

@@ -16,6 +16,7 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // BenchmarkSteering measures how many new connections per second reach a Service with the policy Local and a pod on each of three
@@ -90,7 +91,7 @@ func withPods(b *testing.B, manifest string, d v1beta1.Distribution) *cluster {
 		app.Deployment{Replicas: len(c.Nodes()), ReadinessFailures: 30}.Manifest(),
 		app.Service{Type: "LoadBalancer", IPFamilyPolicy: "SingleStack", ExternalTrafficPolicy: "Local"}.Manifest(),
 	)))
-	until(b, func(ctx context.Context) error { return install.DeploymentReady(ctx, c.kube, "default", "testapp") })
+	wait.Within(b, patience, func(ctx context.Context) error { return install.DeploymentReady(ctx, c.kube, "default", "testapp") })
 	c.owner(b, heraldOnLink)
 	return c
 }
@@ -124,7 +125,7 @@ var wrkRate = regexp.MustCompile(`Requests/sec:\s+([0-9.]+)`)
 // connection of its own.
 func (c *cluster) connectionRate(b *testing.B, nodes int) float64 {
 	b.Helper()
-	until(b, func(ctx context.Context) error { return c.servedBy(ctx, nodes) })
+	wait.Within(b, patience, func(ctx context.Context) error { return c.servedBy(ctx, nodes) })
 	url := "http://" + heraldOnLink.String() + "/healthz"
 	args := []string{"--threads=1", "--connections=32", "--duration=1s", "--header=Connection: close", url}
 	out, err := c.Command(b.Context(), lab.Client, "wrk", args...).CombinedOutput()

@@ -40,7 +40,7 @@ func (s *show) dhcp(ctx context.Context) error {
 	if err := errors.Join(s.lab.Apply(ctx, pool), s.lab.Apply(ctx, shop)); err != nil {
 		return err
 	}
-	if err := wait(ctx, "the lease", s.sayLease); err != nil {
+	if err := await(ctx, "the lease", s.sayLease); err != nil {
 		return err
 	}
 	const name = "shop-default." + server.Domain
@@ -56,7 +56,7 @@ func (s *show) dhcp(ctx context.Context) error {
 		return err
 	}
 	// The API server refuses to delete the pool until its status shows no address in use.
-	return wait(ctx, "the removal of the pool", func(ctx context.Context) error { return install.Delete(ctx, s.lab, pool) })
+	return await(ctx, "the removal of the pool", func(ctx context.Context) error { return install.Delete(ctx, s.lab, pool) })
 }
 
 // sayLease prints the lease of the Service shop, if it has one.

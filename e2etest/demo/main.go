@@ -20,6 +20,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 const nodes = 3
@@ -88,13 +89,13 @@ func say(format string, args ...any) {
 	fmt.Printf("   %s\n", fmt.Sprintf(format, args...))
 }
 
-// wait waits until f returns nil, for at most two minutes. After two seconds, it prints every 2 s what is missing.
-func wait(ctx context.Context, what string, f func(context.Context) error) error {
+// await waits until f returns nil, for at most two minutes. After two seconds, it prints every 2 s what is missing.
+func await(ctx context.Context, what string, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	start := time.Now()
 	printed := start
-	err := install.Until(ctx, func() error {
+	err := wait.Until(ctx, func() error {
 		err := f(ctx)
 		if now := time.Now(); err != nil && now.Sub(printed) > 2*time.Second {
 			printed = now

@@ -61,7 +61,7 @@ func (s *show) routers(ctx context.Context) error {
 	if err := s.awaitRoutes(ctx, w, func(hops []netip.Addr) bool { return len(hops) == nodes }); err != nil {
 		return err
 	}
-	if err := wait(ctx, "BFD with every node", s.bfdUp); err != nil {
+	if err := await(ctx, "BFD with every node", s.bfdUp); err != nil {
 		return err
 	}
 	out, err := s.lab.Command(ctx, lab.Router, "ip", "route", "show", address.String()).Output()
@@ -116,7 +116,7 @@ func (s *show) routedService(ctx context.Context) (a netip.Addr, err error) {
 	if err != nil {
 		return a, err
 	}
-	err = wait(ctx, "an external address", func(ctx context.Context) error {
+	err = await(ctx, "an external address", func(ctx context.Context) error {
 		if svc, err = s.kube.CoreV1().Services("default").Get(ctx, svc.Name, metav1.GetOptions{}); err != nil {
 			return err
 		}
@@ -142,7 +142,7 @@ func (s *show) nextHops(a netip.Addr) (w *probe.RouteWatcher, err error) {
 }
 
 func (s *show) awaitRoutes(ctx context.Context, w *probe.RouteWatcher, wanted func([]netip.Addr) bool) error {
-	return wait(ctx, "the router's next hops", func(ctx context.Context) error {
+	return await(ctx, "the router's next hops", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		_, err := w.Wait(ctx, wanted)

@@ -63,10 +63,10 @@ func (s *show) install(ctx context.Context) error {
 	if err := s.lab.Apply(ctx, example); err != nil {
 		return err
 	}
-	if err := wait(ctx, "Herald's pods", func(ctx context.Context) error { return install.Ready(ctx, s.kube, nodes) }); err != nil {
+	if err := await(ctx, "Herald's pods", func(ctx context.Context) error { return install.Ready(ctx, s.kube, nodes) }); err != nil {
 		return err
 	}
-	if err := wait(ctx, "the example's pods", func(ctx context.Context) error {
+	if err := await(ctx, "the example's pods", func(ctx context.Context) error {
 		return errors.Join(install.DeploymentReady(ctx, s.kube, "default", "back-end"), install.DeploymentReady(ctx, s.kube, "default", "myapp"))
 	}); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (s *show) fromPod(ctx context.Context, pod *corev1.Pod, svc *corev1.Service
 	for _, ip := range svc.Spec.ClusterIPs {
 		to := "http://" + netip.AddrPortFrom(netip.MustParseAddr(ip), 80).String() + "/"
 		var answer app.Answer
-		err := wait(ctx, "an answer of "+to, func(ctx context.Context) error {
+		err := await(ctx, "an answer of "+to, func(ctx context.Context) error {
 			out, err := s.get(ctx, lab.CP, fmt.Sprintf("http://%s:%d/get?url=%s", pod.Status.PodIP, app.HTTPPort, url.QueryEscape(to)))
 			if err == nil {
 				err = json.Unmarshal(out, &answer)
@@ -141,7 +141,7 @@ func (s *show) loadBalancer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := wait(ctx, "external addresses", func(ctx context.Context) error {
+	if err := await(ctx, "external addresses", func(ctx context.Context) error {
 		if svc, err = s.kube.CoreV1().Services("default").Get(ctx, svc.Name, metav1.GetOptions{}); err != nil {
 			return err
 		}
@@ -293,7 +293,7 @@ func (s *show) get(ctx context.Context, from, url string) ([]byte, error) {
 // fromClient sends a request on a new connection from the client, and prints which pod answered.
 func (s *show) fromClient(ctx context.Context, to netip.AddrPort, note string) error {
 	var answer app.Answer
-	err := wait(ctx, "an answer of "+to.String(), func(ctx context.Context) error {
+	err := await(ctx, "an answer of "+to.String(), func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		var err error
@@ -308,7 +308,7 @@ func (s *show) fromClient(ctx context.Context, to netip.AddrPort, note string) e
 
 // owner waits until exactly one station on the client's network replies for an address, and returns it.
 func (s *show) owner(ctx context.Context, a netip.Addr) (node, mac string, err error) {
-	err = wait(ctx, "one owner of "+a.String(), func(ctx context.Context) error {
+	err = await(ctx, "one owner of "+a.String(), func(ctx context.Context) error {
 		hosts, err := s.lab.Responders(ctx, a, 10)
 		if err == nil && len(hosts) != 1 {
 			err = fmt.Errorf("answers from %v", hosts)

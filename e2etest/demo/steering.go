@@ -40,7 +40,7 @@ func (s *show) steering(ctx context.Context) error {
 		if _, err := s.lab.Kubectl(ctx, "annotate", "--overwrite", "node", to, owner.AnnotationMove+"="+move.String()); err != nil {
 			return err
 		}
-		if err := wait(ctx, "the move", func(ctx context.Context) error {
+		if err := await(ctx, "the move", func(ctx context.Context) error {
 			if at, _, err := s.owner(ctx, a); err != nil || at != to {
 				return errors.Join(err, fmt.Errorf("%s is at %s", a, at))
 			}
@@ -51,7 +51,7 @@ func (s *show) steering(ctx context.Context) error {
 		say("%s moved from %s to %s", a, from, to)
 		time.Sleep(time.Second) // each connection sends data meanwhile
 	}
-	if err := wait(ctx, "the speaker's count of packets", func(ctx context.Context) error { return s.steersTo(ctx, to) }); err != nil {
+	if err := await(ctx, "the speaker's count of packets", func(ctx context.Context) error { return s.steersTo(ctx, to) }); err != nil {
 		return err
 	}
 	r := held.Stop()

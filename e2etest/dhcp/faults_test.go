@@ -16,6 +16,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/dhcp/server"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // diagnosisTime is how soon a Service says why it has no lease.
@@ -43,7 +44,7 @@ func TestSilenceIsExplained(t *testing.T) {
 		o.check(o.Kube.CoreV1().Services("default").Delete(t.Context(), name, metav1.DeleteOptions{}))
 	}
 	o.create("fourth", "fifth") // the pool releases unused leases to make room for these
-	o.within(time.Minute, func(context.Context) error {
+	wait.Within(o.t, time.Minute, func(context.Context) error {
 		if l, exists := o.server.Leases()[first.mac]; exists {
 			return fmt.Errorf("the lease %v is not released", l)
 		}
@@ -170,7 +171,7 @@ func TestWrongOffersHarmNothing(t *testing.T) {
 		if s.addr.IsValid() && c.name != "host" { // the owner's probe finds that one, as in other pools
 			t.Errorf("Service %s has %v", c.name, s.addr)
 		}
-		o.within(30*time.Second, func(context.Context) error {
+		wait.Within(o.t, 30*time.Second, func(context.Context) error {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if !w.declined[c.offer] || w.requested[c.offer] && !c.requested {

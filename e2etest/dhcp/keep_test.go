@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // story is an office with the Service web, which must keep its address, its name and its connections.
@@ -86,7 +87,7 @@ func (s *story) bootNodes() {
 		client.Close()
 		s.check(err)
 		mac := s.Lab.Host(node).MAC.String()
-		s.within(10*time.Second, func(context.Context) error {
+		wait.Within(s.t, 10*time.Second, func(context.Context) error {
 			if s.nodes[mac] = s.server.Leases()[mac]; s.nodes[mac].Addr != s.Lab.Host(node).IPv4 {
 				return fmt.Errorf("node %s has the lease %v", node, s.nodes[mac])
 			}
@@ -132,7 +133,7 @@ func (s *story) isRenewed() {
 func (s *story) awaitRenewal() {
 	s.t.Helper()
 	later := time.Now().Add(s.server.Lease)
-	s.within(time.Minute, func(ctx context.Context) error {
+	wait.Within(s.t, time.Minute, func(ctx context.Context) error {
 		l := s.server.Leases()[s.web.mac]
 		if l.Addr != s.web.addr || l.Hostname != "web-default" || !l.Expires.After(later) {
 			return fmt.Errorf("the server has the lease %v, want %v until after %v", l, s.web.addr, later)
@@ -155,7 +156,7 @@ func (s *story) isUnharmed(after string) {
 			s.t.Fatalf("%s: a connection broke: %+v", after, b)
 		}
 	}
-	s.within(30*time.Second, func(context.Context) error { // TCP repeats a segment after growing pauses
+	wait.Within(s.t, 30*time.Second, func(context.Context) error { // TCP repeats a segment after growing pauses
 		for _, stall := range s.held.Report().Stalls {
 			if stall.To.IsZero() && stall.Node != s.dead {
 				return fmt.Errorf("%s: a connection hangs: %+v", after, stall)
@@ -163,7 +164,7 @@ func (s *story) isUnharmed(after string) {
 		}
 		return nil
 	})
-	s.within(5*time.Second, func(context.Context) error { // dnsmasq may be writing the file
+	wait.Within(s.t, 5*time.Second, func(context.Context) error { // dnsmasq may be writing the file
 		leases := s.server.Leases()
 		for mac, want := range s.nodes {
 			if leases[mac] != want {
@@ -191,7 +192,7 @@ spec: {type: LoadBalancer, ipFamilies: [IPv4], selector: {app: dns}, ports: [{po
 		s.t.Fatalf("the Services show %+v and %+v", tcp, udp)
 	}
 	later := time.Now().Add(s.server.Lease)
-	s.within(30*time.Second, func(context.Context) error {
+	wait.Within(s.t, 30*time.Second, func(context.Context) error {
 		if l := s.server.Leases()[tcp.mac]; l.Addr != tcp.addr || !l.Expires.After(later) {
 			return fmt.Errorf("the server has the lease %v, want %v until after %v", l, tcp.addr, later)
 		}
@@ -230,7 +231,7 @@ func (s *story) stayAway() {
 	s.await("web", s.server.Lease, "LeaseExpired", "no DHCP server answers on eth0")
 	s.statusSays("LeaseExpired", "start the server")
 	s.answers(s.web.addr)
-	s.within(5*time.Second, func(ctx context.Context) error {
+	wait.Within(s.t, 5*time.Second, func(ctx context.Context) error {
 		return s.Lab.InNet(lab.Client, func() error { return probe.Ping(ctx, s.web.addr) })
 	})
 	s.check(s.server.Start(s.t.Context()))
@@ -253,7 +254,7 @@ func (s *story) restartHerald() {
 	for _, p := range old {
 		s.check(pods.Delete(s.t.Context(), p.Name, metav1.DeleteOptions{}))
 	}
-	s.within(time.Minute, func(ctx context.Context) error {
+	wait.Within(s.t, time.Minute, func(ctx context.Context) error {
 		for _, p := range old {
 			if now, err := pods.Get(ctx, p.Name, metav1.GetOptions{}); err == nil && now.UID == p.UID {
 				return fmt.Errorf("pod %s still exists", p.Name)

@@ -23,6 +23,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 var kea = flag.Bool("kea", false, "run Kea instead of dnsmasq")
@@ -89,14 +90,6 @@ func (o *office) check(err error) {
 	}
 }
 
-// within calls f until it returns nil. After d, the test fails with the last error of f.
-func (o *office) within(d time.Duration, f func(ctx context.Context) error) {
-	o.t.Helper()
-	ctx, cancel := context.WithTimeout(o.t.Context(), d)
-	defer cancel()
-	o.check(install.Until(ctx, func() error { return f(ctx) }))
-}
-
 func (o *office) apply(kind, name, spec string) {
 	o.t.Helper()
 	const format = "apiVersion: heraldlb.io/v1beta1\nkind: %s\nmetadata: {name: %s}\nspec: %s\n"
@@ -153,7 +146,7 @@ func shownBy(svc *corev1.Service) (s shown) {
 // await waits until the condition Leased of a Service has a reason, and its message contains a part.
 func (o *office) await(name string, d time.Duration, reason, part string) (s shown) {
 	o.t.Helper()
-	o.within(d, func(ctx context.Context) error {
+	wait.Within(o.t, d, func(ctx context.Context) error {
 		svc, err := o.Kube.CoreV1().Services("default").Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -169,7 +162,7 @@ func (o *office) await(name string, d time.Duration, reason, part string) (s sho
 // answers waits until the client reaches the test application at an address.
 func (o *office) answers(addr netip.Addr) {
 	o.t.Helper()
-	o.within(30*time.Second, func(ctx context.Context) error {
+	wait.Within(o.t, 30*time.Second, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		_, err := probe.Once(ctx, o.Lab.Dialer(lab.Client), "tcp", netip.AddrPortFrom(addr, 80).String(), probe.HTTP)
@@ -180,7 +173,7 @@ func (o *office) answers(addr netip.Addr) {
 // owner waits until exactly one host answers for an address, and returns it.
 func (o *office) owner(addr netip.Addr) (host string) {
 	o.t.Helper()
-	o.within(30*time.Second, func(ctx context.Context) error {
+	wait.Within(o.t, 30*time.Second, func(ctx context.Context) error {
 		hosts, err := o.Lab.Responders(ctx, addr, 5)
 		if err == nil && len(hosts) != 1 {
 			err = fmt.Errorf("hosts that answer for %v: %v, want one", addr, hosts)
@@ -195,7 +188,7 @@ func (o *office) owner(addr netip.Addr) (host string) {
 // statusSays waits until the output of heraldctl status contains all parts.
 func (o *office) statusSays(parts ...string) {
 	o.t.Helper()
-	o.within(30*time.Second, func(ctx context.Context) error {
+	wait.Within(o.t, 30*time.Second, func(ctx context.Context) error {
 		heraldctl := filepath.Join(o.Root, "bin", "heraldctl")
 		cmd := o.Lab.Command(ctx, lab.CP, heraldctl, "--kubeconfig", o.Lab.Kubeconfig(), "status")
 		out, _ := cmd.CombinedOutput() // problems have an exit code

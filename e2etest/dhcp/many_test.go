@@ -14,6 +14,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/dhcp/server"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestManyServicesGetLeasesAtOnce(t *testing.T) {
@@ -48,7 +49,7 @@ func TestManyServicesGetLeasesAtOnce(t *testing.T) {
 	o.check(o.server.Forget())
 	o.check(o.server.Start(t.Context()))
 	began = time.Now()
-	o.within(2*time.Minute, func(context.Context) error {
+	wait.Within(o.t, 2*time.Minute, func(context.Context) error {
 		leases := o.server.Leases()
 		for addr, mac := range macs {
 			if leases[mac].Addr != addr {

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // kinds are the resources that pages create, in the order of their deletion: an object in use is deleted after its users.
@@ -126,7 +127,7 @@ func (b *baseline) each(ctx context.Context, f func(schema.GroupVersionResource,
 
 // restore deletes the objects of pages, and restores the nodes and Herald's workloads.
 func (b *baseline) restore(ctx context.Context) error {
-	err := install.Until(ctx, func() error {
+	err := wait.Until(ctx, func() error {
 		var left []error
 		err := b.each(ctx, func(kind schema.GroupVersionResource, key string, o metav1.Object) error {
 			if b.existing[key] || createdByKubernetes(key) {
@@ -153,7 +154,7 @@ func (b *baseline) restore(ctx context.Context) error {
 func createdByKubernetes(key string) bool { return strings.HasSuffix(key, "/kube-root-ca.crt") }
 
 func (b *baseline) restoreNodes(ctx context.Context) error {
-	return install.Until(ctx, func() error {
+	return wait.Until(ctx, func() error {
 		nodes, err := b.kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
@@ -174,7 +175,7 @@ func (b *baseline) restoreNodes(ctx context.Context) error {
 }
 
 func (b *baseline) restoreWorkloads(ctx context.Context) error {
-	return install.Until(ctx, func() error {
+	return wait.Until(ctx, func() error {
 		ds, err := b.kube.AppsV1().DaemonSets(install.Namespace).Get(ctx, install.Speaker, metav1.GetOptions{})
 		if err != nil {
 			return err

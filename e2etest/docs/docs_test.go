@@ -21,6 +21,7 @@ import (
 	"heraldlb.io/herald/e2etest/docs/page"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/tools/oci/gobuild"
 )
 
@@ -217,7 +218,7 @@ func (d *workspace) runStep(ctx context.Context, dir string, s step) error {
 		return nil
 	}
 	if _, waits := s.Mark("wait"); waits {
-		return install.UntilEvery(ctx, 200*time.Millisecond, try)
+		return wait.Until(ctx, try)
 	}
 	return try()
 }

@@ -209,25 +209,6 @@ func (c *cluster) check(err error) {
 	}
 }
 
-// until waits until f returns nil.
-func (c *cluster) until(f func(ctx context.Context) error) {
-	c.Helper()
-	c.check(c.within(patience, f))
-}
-
-// within calls f until it returns nil, and returns its last error if that takes longer than a limit. Unlike a context with a
-// deadline, the limit does not interrupt the last call.
-func (c *cluster) within(limit time.Duration, f func(ctx context.Context) error) error {
-	for end := time.Now().Add(limit); ; time.Sleep(250 * time.Millisecond) {
-		ctx, cancel := context.WithTimeout(c.Context(), time.Minute)
-		err := f(ctx)
-		cancel()
-		if err == nil || time.Now().After(end) {
-			return err
-		}
-	}
-}
-
 func (c *cluster) kubectl(args ...string) {
 	c.Helper()
 	_, err := c.lab.Kubectl(c.Context(), args...)

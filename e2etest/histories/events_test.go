@@ -17,6 +17,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -114,7 +115,7 @@ func (c *cluster) each(e plan.Event, do func(ctx context.Context, target string)
 		targets = []string{string(e.Process)}
 	}
 	for _, target := range targets {
-		c.until(func(ctx context.Context) error { return do(ctx, target) })
+		wait.Within(c, patience, func(ctx context.Context) error { return do(ctx, target) })
 	}
 }
 
@@ -151,7 +152,7 @@ func (c *cluster) move(addrs []netip.Addr, to string) {
 	for _, a := range addrs {
 		args = append(args, a.String())
 	}
-	c.until(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		_, err := c.heraldctl(ctx, args...)
 		return err
 	})
@@ -162,7 +163,7 @@ func (c *cluster) movePod(from, to string) {
 	c.kubectl("label", "node", from, podLabel+"-")
 	c.kubectl("label", "node", to, podLabel+"=yes")
 	c.kubectl("delete", "pod", c.pods[from].Name)
-	c.until(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		if err := c.readPods(ctx); err != nil || !ready(c.pods[to]) {
 			return fmt.Errorf("node %s has no ready pod: %v", to, err)
 		}
@@ -192,7 +193,7 @@ func ready(p corev1.Pod) bool {
 // waitForPods waits until each of some nodes has a ready pod of the Services.
 func (c *cluster) waitForPods(nodes []string) {
 	c.Helper()
-	c.until(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		if err := c.readPods(ctx); err != nil {
 			return err
 		}
@@ -226,7 +227,7 @@ func (c *cluster) knowsEndpoints(ctx context.Context, node string) error {
 
 func (c *cluster) waitForHerald() {
 	c.Helper()
-	c.until(func(ctx context.Context) error { return install.Ready(ctx, c.kube, len(c.Nodes)) })
+	wait.Within(c, patience, func(ctx context.Context) error { return install.Ready(ctx, c.kube, len(c.Nodes)) })
 }
 
 // waitForRing waits until each speaker sees all others, and with BGP until the router would detect its death.
@@ -237,6 +238,6 @@ func (c *cluster) waitForRing() {
 		want = append(want, `herald_bfd_session_up{peer="router"} 1`)
 	}
 	for _, node := range c.Nodes {
-		c.until(func(ctx context.Context) error { return install.SpeakerShows(ctx, c.lab, node, want...) })
+		wait.Within(c, patience, func(ctx context.Context) error { return install.SpeakerShows(ctx, c.lab, node, want...) })
 	}
 }

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/e2etest/histories/plan"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/service"
 )
@@ -28,7 +29,13 @@ func (p *player) judgeTruth(state plan.State) {
 	if !state.Reports(p.Cluster) || p.hasFound(falseAlarm, unreported) {
 		return
 	}
-	err := p.within(reportsFollow, func(ctx context.Context) error { return p.compareReports(ctx, state) })
+	limit, cancel := context.WithTimeout(p.Context(), reportsFollow)
+	defer cancel()
+	err := wait.Until(limit, func() error {
+		ctx, cancel := context.WithTimeout(p.Context(), time.Minute) // the limit does not interrupt the last comparison
+		defer cancel()
+		return p.compareReports(ctx, state)
+	})
 	var v violation
 	if errors.As(err, &v) {
 		p.report(v)

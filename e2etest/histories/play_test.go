@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/histories/plan"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // symptom is a kind of violation.
@@ -57,7 +58,7 @@ func play(t *testing.T, root string, h plan.History) []violation {
 	if p.waitUntilServed(h.Start); len(p.violations) > 0 {
 		t.Fatalf("the history cannot begin: %v", p.violations)
 	}
-	p.until(func(context.Context) error { return p.clients.connect(h.Start) })
+	wait.Within(p, patience, func(context.Context) error { return p.clients.connect(h.Start) })
 	for i, step := range h.Steps() {
 		p.event = i + 1
 		p.playStep(step, p.event == len(h.Events))

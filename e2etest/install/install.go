@@ -11,13 +11,13 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // Namespace is where the manifest installs Herald.
@@ -103,7 +103,7 @@ func WithSpeakerEnv(manifest []byte, env ...string) []byte {
 // Delete deletes the objects in a manifest and waits until they are gone. It tries again until ctx ends, because the API server
 // may reject the deletion of a pool until the pool's status shows no assigned address.
 func Delete(ctx context.Context, l *lab.Lab, manifest []byte) error {
-	return Until(ctx, func() error {
+	return wait.Until(ctx, func() error {
 		cmd := l.KubectlCommand(ctx, "delete", "--ignore-not-found", "--wait", "-f", "-")
 		cmd.Stdin = bytes.NewReader(manifest)
 		out, err := cmd.CombinedOutput()
@@ -116,7 +116,7 @@ func Delete(ctx context.Context, l *lab.Lab, manifest []byte) error {
 
 // Ready waits until the controller and a speaker on each node are ready and up to date.
 func Ready(ctx context.Context, kube kubernetes.Interface, nodes int) error {
-	return Until(ctx, func() error {
+	return wait.Until(ctx, func() error {
 		return errors.Join(DeploymentReady(ctx, kube, Namespace, Controller), speakersReady(ctx, kube, nodes))
 	})
 }
@@ -149,30 +149,4 @@ func deploymentReady(d *appsv1.Deployment) error {
 		return fmt.Errorf("deployment %s/%s: %d of %d ready, %d in all", d.Namespace, d.Name, s.ReadyReplicas, want, s.Replicas)
 	}
 	return nil
-}
-
-// Until calls UntilEvery with an interval of 50 ms.
-func Until(ctx context.Context, f func() error) error {
-	return UntilEvery(ctx, 50*time.Millisecond, f)
-}
-
-// UntilEvery calls f in an interval until it returns nil. If ctx ends first, the error contains the last error of f.
-func UntilEvery(ctx context.Context, interval time.Duration, f func() error) error {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	last := errors.New("not tried")
-	for {
-		err := f()
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() == nil { // otherwise err may only report the timeout
-			last = err
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", context.Cause(ctx), last)
-		case <-tick.C:
-		}
-	}
 }

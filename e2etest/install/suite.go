@@ -20,6 +20,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // SuiteNodes is the number of nodes in the cluster of a suite.
@@ -212,5 +213,5 @@ func (s *Suite) App(ctx context.Context) error {
 	if err := s.Lab.Apply(ctx, app.Deployment{Replicas: SuiteNodes}.Manifest()); err != nil {
 		return err
 	}
-	return Until(ctx, func() error { return DeploymentReady(ctx, s.Kube, "default", "testapp") })
+	return wait.Until(ctx, func() error { return DeploymentReady(ctx, s.Kube, "default", "testapp") })
 }

@@ -12,6 +12,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func useIPVS(t *testing.T) {
@@ -30,7 +31,7 @@ func useIPVS(t *testing.T) {
 	}
 	c.runPodOn("n3")
 	for _, client := range clients {
-		c.eventually(func(ctx context.Context) error { return client.Wait(ctx, 5) })
+		wait.Within(c, patience, func(ctx context.Context) error { return client.Wait(ctx, 5) })
 		r := client.Stop()
 		if t.Log(r); len(r.Failures) > 0 || len(r.Nodes) != 2 {
 			t.Errorf("want answers of both pods, and no failure: %v", r.Failures)
@@ -43,7 +44,7 @@ func useIPVS(t *testing.T) {
 	areAlive()
 	_, err := c.Lab.Kubectl(t.Context(), "--namespace", install.Namespace, "rollout", "restart", "daemonset/"+install.Speaker)
 	c.must(err)
-	c.eventually(func(ctx context.Context) error { return install.Ready(ctx, c.Kube, 3) })
+	wait.Within(c, patience, func(ctx context.Context) error { return install.Ready(ctx, c.Kube, 3) })
 	c.allSteer()
 	areAlive()
 	c.isHealthy()
@@ -54,7 +55,7 @@ func useIPVS(t *testing.T) {
 	c.must(c.Lab.Apply(t.Context(), bytes.ReplaceAll(second.Manifest(), []byte(`app: "second"`), []byte("app: testapp"))))
 	for _, node := range c.Lab.Nodes() {
 		const podOfN2 = "0AF402" // 10.244.2.0/24
-		c.eventually(func(context.Context) error {
+		wait.Within(c, patience, func(context.Context) error {
 			return c.run(node, "", "grep", "-E", podOfN2+".* Masq +1 ", "/proc/net/ip_vs")
 		})
 	}

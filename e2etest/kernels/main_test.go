@@ -21,6 +21,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestMain(m *testing.M) {
@@ -59,13 +60,8 @@ func (c *cluster) must(err error) {
 	}
 }
 
-// eventually calls f until it returns nil. The pauses leave an emulated processor time for the cluster.
-func (c *cluster) eventually(f func(context.Context) error) {
-	c.Helper()
-	ctx, cancel := context.WithTimeout(c.Context(), 90*time.Second)
-	defer cancel()
-	c.must(install.UntilEvery(ctx, 500*time.Millisecond, func() error { return f(ctx) }))
-}
+// patience limits each wait.
+const patience = 90 * time.Second
 
 // runPodOn starts the only pod of the test application on a node. If it runs elsewhere, this is a rolling update.
 func (c *cluster) runPodOn(node string) {
@@ -73,7 +69,7 @@ func (c *cluster) runPodOn(node string) {
 	d := app.Deployment{Replicas: 1, NodeSelector: map[string]string{"kubernetes.io/hostname": node},
 		TerminationDelay: 5 * time.Second, ReadinessFailures: 3}
 	c.must(c.Lab.Apply(c.Context(), d.Manifest()))
-	c.eventually(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		pods, err := c.Kube.CoreV1().Pods("default").List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
@@ -94,7 +90,7 @@ func (c *cluster) serve() {
 		c.must(c.Lab.Apply(c.Context(), manifest))
 	}
 	c.must(c.Lab.Apply(c.Context(), app.Service{Type: "LoadBalancer"}.Manifest()))
-	c.eventually(func(ctx context.Context) error { return install.Ready(ctx, c.Kube, len(c.Lab.Nodes())) })
+	wait.Within(c, patience, func(ctx context.Context) error { return install.Ready(ctx, c.Kube, len(c.Lab.Nodes())) })
 	c.addrs = []netip.Addr{netip.MustParseAddr("192.0.2.100"), netip.MustParseAddr("2001:db8:1::1:0")} // the first of the pool
 	c.answers()
 }
@@ -103,7 +99,7 @@ func (c *cluster) serve() {
 func (c *cluster) answers() {
 	c.Helper()
 	for _, a := range c.addrs {
-		c.eventually(func(ctx context.Context) error {
+		wait.Within(c, patience, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 			defer cancel()
 			for i := range 10 {
@@ -120,7 +116,7 @@ func (c *cluster) answers() {
 // speakers waits until the status of each Speaker satisfies a condition.
 func (c *cluster) speakers(are string, condition func(v1beta1.SpeakerStatus) bool) {
 	c.Helper()
-	c.eventually(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		text, err := c.Kube.Discovery().RESTClient().Get().AbsPath("/apis/heraldlb.io/v1beta1/speakers").DoRaw(ctx)
 		if err != nil {
 			return err
@@ -159,13 +155,13 @@ func (c *cluster) heraldctl(args ...string) error {
 // isHealthy waits until heraldctl status finds no problem.
 func (c *cluster) isHealthy() {
 	c.Helper()
-	c.eventually(func(context.Context) error { return c.heraldctl("status") })
+	wait.Within(c, patience, func(context.Context) error { return c.heraldctl("status") })
 }
 
 // moveTo moves the addresses to a node.
 func (c *cluster) moveTo(node string) {
 	c.Helper()
-	c.eventually(func(ctx context.Context) error { // speakers answer for an address before they report it
+	wait.Within(c, patience, func(ctx context.Context) error { // speakers answer for an address before they report it
 		reports, err := c.Kube.Discovery().RESTClient().Get().AbsPath("/apis/heraldlb.io/v1beta1/announcementslices").DoRaw(ctx)
 		if err == nil && strings.Count(string(reports), `"role":"Owner"`) < len(c.addrs) {
 			err = fmt.Errorf("not all addresses have an owner: %s", reports)
@@ -180,7 +176,7 @@ func (c *cluster) moveTo(node string) {
 func (c *cluster) ownedBy(nodes ...string) {
 	c.Helper()
 	for _, a := range c.addrs {
-		c.eventually(func(ctx context.Context) error {
+		wait.Within(c, patience, func(ctx context.Context) error {
 			hosts, err := c.Lab.Responders(ctx, a, 3)
 			if err == nil && (len(hosts) != 1 || !slices.ContainsFunc(nodes, func(n string) bool { return hosts[n] > 0 })) {
 				err = fmt.Errorf("%v answer for %s, want one of %v", hosts, a, nodes)
@@ -205,7 +201,7 @@ func (c *cluster) hold() (areAlive func()) {
 	return func() {
 		c.Helper()
 		for _, h := range holders {
-			c.eventually(h.Wait)
+			wait.Within(c, patience, h.Wait)
 			r := h.Report()
 			if c.Log(r); len(r.Breaks) > 0 {
 				c.Fatalf("the first that broke: %+v", r.Breaks[0])

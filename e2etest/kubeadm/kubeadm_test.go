@@ -22,6 +22,7 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // The nodes of the cluster. A worker joins each time that one of the control plane nodes is dead.
@@ -188,7 +189,7 @@ func (c *cluster) kubectlCommand(ctx context.Context, args ...string) *exec.Cmd 
 // ctl runs kubectl until it succeeds, and returns its output.
 func (c *cluster) ctl(args ...string) (out string) {
 	c.Helper()
-	c.until(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		cmd := c.kubectlCommand(ctx, args...)
 		text, err := cmd.CombinedOutput()
 		if out = string(text); err != nil {
@@ -199,15 +200,8 @@ func (c *cluster) ctl(args ...string) (out string) {
 	return out
 }
 
-// until repeats f until it returns nil, for at most three minutes.
-func (c *cluster) until(f func(ctx context.Context) error) {
-	c.Helper()
-	ctx, cancel := context.WithTimeout(c.Context(), 3*time.Minute)
-	defer cancel()
-	if err := install.UntilEvery(ctx, 500*time.Millisecond, func() error { return f(ctx) }); err != nil {
-		c.Fatal(err)
-	}
-}
+// patience limits each wait.
+const patience = 3 * time.Minute
 
 // watch is a running `kubectl get --watch`.
 type watch struct {
@@ -232,7 +226,7 @@ func (c *cluster) watch(name string) watch {
 		cmd.Wait()
 		close(w.ended)
 	}()
-	c.until(func(context.Context) error { return w.shows("kube-root-ca.crt") })
+	wait.Within(c, patience, func(context.Context) error { return w.shows("kube-root-ca.crt") })
 	return w
 }
 
@@ -277,7 +271,7 @@ func (c *cluster) dies(node string, join func()) {
 	c.ctl("create", "configmap", created)
 	alive := 0
 	for _, w := range watches {
-		c.until(func(context.Context) error {
+		wait.Within(c, patience, func(context.Context) error {
 			select {
 			case <-w.ended:
 				return nil
@@ -296,7 +290,7 @@ func (c *cluster) dies(node string, join func()) {
 	if err := c.Start(c.Context(), node); err != nil {
 		c.Fatal(err)
 	}
-	c.until(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		out, err := c.kubectlCommand(ctx, "get", "--raw=/readyz", fmt.Sprintf("--server=https://%s:6443", c.Host(node).IPv4)).CombinedOutput()
 		if err != nil {
 			err = fmt.Errorf("API server of %s: %w: %s", node, err, out)
@@ -315,7 +309,7 @@ func (c *cluster) installHerald() {
 	c.write("app.yaml", 0o600, string(app.Deployment{Replicas: len(workers)}.Manifest())+"\n---\n"+
 		string(app.Service{Name: "web", Selects: "testapp", Type: "LoadBalancer"}.Manifest()))
 	c.ctl("apply", "-f", c.file("app.yaml"))
-	c.until(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		given := strings.TrimSpace(c.ctl("get", "service", "web", "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}"))
 		a, err := netip.ParseAddr(given)
 		if err != nil {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestOwnedLabEndsWithItsOwner(t *testing.T) {
@@ -110,7 +112,7 @@ func TestDownAllRemovesACrashedLab(t *testing.T) {
 	defer l.Down(context.WithoutCancel(ctx))
 	tr := findTraces(t, l.place)
 	tr.processes[0].kill() // the supervisor
-	eventually(t, 10*time.Second, "all processes die with the supervisor", func() error {
+	wait.Within(t, 10*time.Second, func(context.Context) error {
 		for _, p := range tr.processes {
 			if p.alive() {
 				return errors.New("some live")

@@ -16,6 +16,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func (c cluster) carrier(t *testing.T, host string) string {
@@ -43,7 +45,7 @@ func cutAndHeal(t *testing.T, c cluster) {
 	if got := c.carrier(t, "n1"); got != "1" {
 		t.Errorf("carrier %q after the heal", got)
 	}
-	eventually(t, 5*time.Second, "the client reaches n1", func() error { return c.dial(t, Client, n1, kubeletPort) })
+	wait.Within(t, 5*time.Second, func(context.Context) error { return c.dial(t, Client, n1, kubeletPort) })
 	if err := c.Cut(t.Context(), Remote); err == nil {
 		t.Error("a host without a link to the switch was cut from it")
 	}
@@ -69,7 +71,7 @@ func partitions(t *testing.T, c cluster) {
 	if err := c.HealPartition(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 5*time.Second, "the client reaches n1", func() error { return c.dial(t, Client, c.Host("n1").IPv6, kubeletPort) })
+	wait.Within(t, 5*time.Second, func(context.Context) error { return c.dial(t, Client, c.Host("n1").IPv6, kubeletPort) })
 }
 
 func (c cluster) listNodes(t *testing.T) error {
@@ -89,7 +91,7 @@ func freezeAndThaw(t *testing.T, c cluster) {
 	if err := c.Thaw(t.Context(), procAPIServer); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 10*time.Second, "the thawed API server answers", func() error { return c.listNodes(t) })
+	wait.Within(t, 10*time.Second, func(context.Context) error { return c.listNodes(t) })
 
 	state := func() string {
 		out, err := c.Command(t.Context(), "n1", "sh", "-c", "grep -l '^/pause' /proc/[0-9]*/cmdline | xargs -n1 dirname | xargs -I@ grep State: @/status").Output()
@@ -101,7 +103,7 @@ func freezeAndThaw(t *testing.T, c cluster) {
 	if err := c.Freeze(t.Context(), "n1/main"); err != nil { // a container's name
 		t.Fatal(err)
 	}
-	eventually(t, 10*time.Second, "one process of the pod is frozen", func() error {
+	wait.Within(t, 10*time.Second, func(context.Context) error {
 		if got := state(); strings.Count(got, "stopped") != 1 {
 			return errors.New(got)
 		}
@@ -110,7 +112,7 @@ func freezeAndThaw(t *testing.T, c cluster) {
 	if err := c.Thaw(t.Context(), "n1/main"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 10*time.Second, "no process of the pod is frozen", func() error {
+	wait.Within(t, 10*time.Second, func(context.Context) error {
 		if got := state(); strings.Contains(got, "stopped") {
 			return errors.New(got)
 		}
@@ -154,7 +156,7 @@ func processStarts(t *testing.T, c cluster) {
 	if err := c.Start(t.Context(), proxy); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 10*time.Second, "kube-proxy answers", func() error { return c.dial(t, CP, n1, port) })
+	wait.Within(t, 10*time.Second, func(context.Context) error { return c.dial(t, CP, n1, port) })
 	if err := c.Start(t.Context(), proxy); err == nil {
 		t.Error("it was started twice")
 	}
@@ -220,7 +222,7 @@ func killAndStart(t *testing.T, c cluster) {
 	if err := c.dial(t, Client, dead, kubeletPort); err != nil {
 		t.Errorf("the node does not work when Start returns: %v", err)
 	}
-	eventually(t, 30*time.Second, "the pod is restarted", func() error { return c.podReady(t, "n1", 1) })
+	wait.Within(t, 30*time.Second, func(context.Context) error { return c.podReady(t, "n1", 1) })
 }
 
 func shutDownAndStart(t *testing.T, c cluster) {
@@ -230,7 +232,7 @@ func shutDownAndStart(t *testing.T, c cluster) {
 	if err := c.Start(t.Context(), "n1"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 30*time.Second, "the pod is restarted", func() error { return c.podReady(t, "n1", 2) })
+	wait.Within(t, 30*time.Second, func(context.Context) error { return c.podReady(t, "n1", 2) })
 }
 
 func TestSignalIgnoresProcessesThatHaveEnded(t *testing.T) {

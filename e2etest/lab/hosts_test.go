@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func newHosts(t *testing.T, o Options) *Hosts {
@@ -80,7 +82,7 @@ func TestCutBlockAndHealChangeOnlyTheirTarget(t *testing.T) {
 		if err := c.do(t.Context(), c.target); err != nil {
 			t.Fatalf("%s: %v", c.story, err)
 		}
-		eventually(t, 10*time.Second, c.story, func() error {
+		wait.Within(t, 10*time.Second, func(context.Context) error {
 			if eth0, mgmt0 := carrier("eth0"), carrier("mgmt0"); eth0 != c.eth0 || mgmt0 != c.mgmt0 {
 				return fmt.Errorf("carrier of eth0: %t, of mgmt0: %t", eth0, mgmt0)
 			}
@@ -191,7 +193,7 @@ func TestCommandsOnHostsEndWithTheirOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	owner.Wait()
-	eventually(t, 10*time.Second, "the command has ended", func() error {
+	wait.Within(t, 10*time.Second, func(context.Context) error {
 		if hanging.alive() {
 			return fmt.Errorf("process %d lives", pid)
 		}

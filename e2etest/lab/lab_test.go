@@ -20,6 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/tools/oci"
 )
 
@@ -59,22 +60,6 @@ func needCluster(t *testing.T) {
 }
 
 func randomName() string { return fmt.Sprintf("test-%06x", rand.Uint32N(1<<24)) }
-
-// eventually fails the test if check does not return nil within that time.
-func eventually(t *testing.T, within time.Duration, what string, check func() error) {
-	t.Helper()
-	deadline := time.Now().Add(within)
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %s: %v", what, within, err)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
 
 // cluster is a running lab with a client for its API server.
 type cluster struct {
@@ -184,7 +169,7 @@ func nodesAreDualStack(t *testing.T, c cluster) {
 func hostsReachEachOther(t *testing.T, c cluster) {
 	for _, from := range []string{Client, Remote, CP, Router, "n2"} {
 		for _, to := range []netip.Addr{c.Host("n1").IPv4, c.Host("n1").IPv6} {
-			eventually(t, 3*time.Second, fmt.Sprintf("%s reaches %s", from, to), func() error { return c.dial(t, from, to, kubeletPort) })
+			wait.Within(t, 3*time.Second, func(context.Context) error { return c.dial(t, from, to, kubeletPort) })
 		}
 	}
 	if _, err := c.Dialer(Client)(t.Context(), "tcp", "n1:80"); err == nil {
@@ -240,7 +225,7 @@ func commandsRunOnHosts(t *testing.T, c cluster) {
 		out, _ := c.Command(t.Context(), Client, "sh", "-c", "cat /proc/[0-9]*/cmdline | tr '\\0' ' '").Output()
 		return strings.Contains(string(out), "sleep "+marker)
 	}
-	eventually(t, 5*time.Second, "the command runs", func() error {
+	wait.Within(t, 5*time.Second, func(context.Context) error {
 		if !running() {
 			return errors.New("not seen")
 		}
@@ -248,7 +233,7 @@ func commandsRunOnHosts(t *testing.T, c cluster) {
 	})
 	cancel()
 	cmd.Wait()
-	eventually(t, 5*time.Second, "the command is gone", func() error {
+	wait.Within(t, 5*time.Second, func(context.Context) error {
 		if running() {
 			return errors.New("still there")
 		}
@@ -273,7 +258,7 @@ func podsRun(t *testing.T, c cluster) {
 		}
 	}
 	for _, node := range c.Nodes() {
-		eventually(t, 30*time.Second, "pod on "+node, func() error { return c.podReady(t, node, 0) })
+		wait.Within(t, 30*time.Second, func(context.Context) error { return c.podReady(t, node, 0) })
 		pod, err := c.kube.CoreV1().Pods("default").Get(t.Context(), node, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)

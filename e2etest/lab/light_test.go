@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/lab/namespace"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // greeters are pods that connect to the control plane's host. After SIGTERM, they take a second to say goodbye.
@@ -92,7 +93,7 @@ func TestLightLabBehavesLikeARealCluster(t *testing.T) {
 	t.Run("endpoints have hints for trafficDistribution", func(t *testing.T) {
 		_, err := l.Kubectl(ctx, "label", "node", "n1", "topology.kubernetes.io/zone=rack1")
 		must(t, err)
-		eventually(t, 30*time.Second, "hints for the node and its zone", func() error {
+		wait.Within(t, 30*time.Second, func(context.Context) error {
 			got, err := l.Kubectl(ctx, "get", "endpointslice/greeter-ipv4", "--output=jsonpath={.endpoints[0].hints}")
 			if string(got) != `{"forNodes":[{"name":"n1"}],"forZones":[{"name":"rack1"}]}` {
 				return fmt.Errorf("got %q (%v)", got, err)

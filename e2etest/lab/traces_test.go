@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +17,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/lab/cgroup"
 	"heraldlb.io/herald/e2etest/lab/namespace"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // traces identifies everything that a lab has on the machine.
@@ -87,7 +89,7 @@ func (tr traces) left() error {
 // nothingLeft waits until nothing of the lab remains, including its files.
 func (tr traces) nothingLeft(t *testing.T) {
 	t.Helper()
-	eventually(t, 15*time.Second, "nothing of the lab left", func() error {
+	wait.Within(t, 15*time.Second, func(context.Context) error {
 		err := tr.left()
 		for _, path := range []string{tr.place.dir(), tr.place.lock()} {
 			if _, statErr := os.Stat(path); statErr == nil {

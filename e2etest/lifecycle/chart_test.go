@@ -13,6 +13,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // The chart alone, packed, puts Herald into a cluster. An upgrade changes what its values change: not the gossip key, nor the
@@ -25,7 +26,7 @@ func TestTheChartServesWithinAMinuteAndIsUpgraded(t *testing.T) {
 
 	before, addrs := gossipKey(t), s.addresses("web")
 	helm(s, "upgrade", "herald", packed, "--set", "log.format=json")
-	s.wait(func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
+	wait.Within(s.t, patience, func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
 	s.still(before, addrs)
 
 	helm(s, "uninstall", "herald")

@@ -18,6 +18,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // most is how long it may take from a cluster without Herald to a Service that answers a client outside, with the images on
@@ -55,7 +56,7 @@ func (s *transcript) firstService() {
 	if took > most {
 		s.t.Errorf("took %v, want at most %v", took, most)
 	}
-	s.wait(func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
+	wait.Within(s.t, patience, func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
 	s.say("two controllers and %d speakers are ready", nodes)
 }
 
@@ -63,7 +64,7 @@ func (s *transcript) firstService() {
 func (s *transcript) addresses(name string) (out []netip.Addr) {
 	s.t.Helper()
 	var svc *corev1.Service
-	s.wait(func(ctx context.Context) (err error) {
+	wait.Within(s.t, patience, func(ctx context.Context) (err error) {
 		svc, err = kube.CoreV1().Services("default").Get(ctx, name, metav1.GetOptions{})
 		if err == nil && len(svc.Status.LoadBalancer.Ingress) != len(svc.Spec.IPFamilies) {
 			err = fmt.Errorf("service %s wants %v and has %v; conditions %v", name, svc.Spec.IPFamilies, svc.Status.LoadBalancer.Ingress, svc.Status.Conditions)
@@ -94,7 +95,7 @@ func (s *transcript) answersFrom(host string, a netip.Addr) (answer app.Answer) 
 	s.t.Helper()
 	url := "http://" + netip.AddrPortFrom(a, 80).String() + "/"
 	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DialContext: cluster.Dialer(host), DisableKeepAlives: true}}
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
 			return err
@@ -112,7 +113,7 @@ func (s *transcript) answersFrom(host string, a netip.Addr) (answer app.Answer) 
 // without waits until nothing of Herald is in the cluster.
 func without(t *testing.T) {
 	t.Helper()
-	begin(t).wait(func(ctx context.Context) error {
+	wait.Within(t, patience, func(ctx context.Context) error {
 		if _, err := kube.CoreV1().Namespaces().Get(ctx, install.Namespace, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 			return fmt.Errorf("namespace %s is still there (%v)", install.Namespace, err)
 		}

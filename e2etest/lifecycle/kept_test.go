@@ -22,6 +22,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -207,7 +208,7 @@ func nothingIsLost(t *testing.T, commit, before, after string, configure func(*t
 	s.apply(toJSON(t, corev1.ServiceList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "List"}, Items: services}))
 	s.running(parts.ImageTag)
 	var had map[string]string
-	s.wait(func(ctx context.Context) (err error) {
+	wait.Within(s.t, patience, func(ctx context.Context) (err error) {
 		had, err = standing(ctx)
 		for name, is := range had {
 			if !strings.HasSuffix(is, " "+strings.Join(conditions, " ")) {
@@ -266,7 +267,7 @@ func (s *transcript) hold(services []corev1.Service, had map[string]string) map[
 		}
 		at := fmt.Sprintf("%s:%d", address, svc.Spec.Ports[0].Port)
 		var h *probe.Holder
-		s.wait(func(context.Context) (err error) {
+		wait.Within(s.t, patience, func(context.Context) (err error) {
 			h, err = probe.Hold(s.t.Context(), probe.HoldConfig{Dial: cluster.Dialer(host), Address: at, Count: 3})
 			return err
 		})
@@ -281,7 +282,7 @@ func (s *transcript) routed(a netip.Addr) {
 	s.t.Helper()
 	hops := s.nextHops(a)
 	defer hops.Stop()
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		_, err := hops.Wait(ctx, func(now []netip.Addr) bool { return len(now) == nodes })
 		return err
 	})
@@ -334,7 +335,7 @@ const settling = 5 * time.Second
 func (s *transcript) keep(step string, had map[string]string) {
 	s.t.Helper()
 	same := time.Now()
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		now, err := standing(ctx)
 		if err == nil && !maps.Equal(now, had) {
 			same = time.Now()

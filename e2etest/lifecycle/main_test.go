@@ -17,6 +17,7 @@ import (
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 const nodes = install.SuiteNodes
@@ -53,5 +54,5 @@ func serveIn(ctx context.Context, namespace string) error {
 	if err := cluster.Apply(ctx, app.Deployment{Namespace: namespace, Replicas: nodes, ReadinessFailures: 10}.Manifest()); err != nil {
 		return err
 	}
-	return install.Until(ctx, func() error { return install.DeploymentReady(ctx, kube, namespace, "testapp") })
+	return wait.Until(ctx, func() error { return install.DeploymentReady(ctx, kube, namespace, "testapp") })
 }

@@ -18,6 +18,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/registrytest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // exampleRegistry is the host of the registry in the documentation.
@@ -90,7 +91,7 @@ func (u *user) isRefused(script, want string) {
 // runs waits until a heraldctl, the leading controller and all speakers report a version.
 func (u *user) runs(heraldctl, version string) {
 	u.t.Helper()
-	u.wait(func(ctx context.Context) error {
+	wait.Within(u.t, patience, func(ctx context.Context) error {
 		out, err := exec.CommandContext(ctx, filepath.Join(u.dir, heraldctl), "--kubeconfig", cluster.LocalKubeconfig(), "version", "-o", "json").Output()
 		var got struct {
 			Heraldctl, Controller string

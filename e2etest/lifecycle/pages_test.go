@@ -17,6 +17,7 @@ import (
 	"heraldlb.io/herald/e2etest/docs/page"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // reader runs commands of the documentation, in a checkout after make build.
@@ -81,7 +82,7 @@ func TestHeraldIsInstalledTakenOverUpgradedAndUninstalledAsThePagesSay(t *testin
 	s.firstService()
 	key, addrs := gossipKey(t), s.addresses("web")
 	r.follow(s, "install.md", "--take-ownership")
-	s.wait(func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
+	wait.Within(s.t, patience, func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
 	s.still(key, addrs)
 
 	// The chart of a release contains its registry, which has no images here.
@@ -119,7 +120,7 @@ func TestHeraldIsInstalledTakenOverUpgradedAndUninstalledAsThePagesSay(t *testin
 	}
 	without(t)
 	r.follow(s, "install.md", "kubectl create namespace")
-	s.wait(func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
+	wait.Within(s.t, patience, func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
 }
 
 // externalAddresses returns those that Services of type LoadBalancer show.
@@ -156,7 +157,7 @@ func TestSteeringLeavesNothingOnNodes(t *testing.T) {
 		t.Cleanup(func() { begin(t).kubectl("delete", "--ignore-not-found", "--wait", "-f", service) })
 		s.kubectl("apply", "-f", service)
 		s.addresses("web")
-		s.wait(func(ctx context.Context) error {
+		wait.Within(s.t, patience, func(ctx context.Context) error {
 			all, err := heraldTables(ctx)
 			if err == nil && strings.Count(all, "\n") < 3*len(cluster.Nodes()) {
 				err = fmt.Errorf("steering has only the tables %q", all)
@@ -174,7 +175,7 @@ func TestSteeringLeavesNothingOnNodes(t *testing.T) {
 
 	install()
 	r.follow(s, "uninstall.md", "kubectl delete crd")
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		if shown := externalAddresses(t); len(shown) > 0 {
 			return fmt.Errorf("Services show %v", shown)
 		}
@@ -185,7 +186,7 @@ func TestSteeringLeavesNothingOnNodes(t *testing.T) {
 
 	install()
 	r.follow(s, "uninstall.md", "heraldctl cleanup")
-	s.wait(gone)
+	wait.Within(s.t, patience, gone)
 	for _, n := range cluster.Nodes() { // a container that was killed leaves its tables
 		if out, err := cluster.Command(t.Context(), n, "nft", "add table ip herald; add table netdev herald-return").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)

@@ -16,6 +16,7 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // With the default installation, connections survive all that an administrator plans.
@@ -110,7 +111,7 @@ func TestSteeringContainerThatHangsIsRestarted(t *testing.T) {
 		t.Fatal(err)
 	}
 	frozen := time.Now()
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		out, err := cluster.Kubectl(ctx, "get", "pods", "--namespace", install.Namespace, "--field-selector", "spec.nodeName=n1",
 			"--output", `jsonpath={.items[*].status.containerStatuses[?(@.name=="steering")].restartCount}`)
 		if err == nil && string(out) != "1" {
@@ -181,7 +182,7 @@ func (s *transcript) connect(host string, addrs []netip.Addr, count int, echo ti
 	for _, a := range addrs {
 		cfg := probe.HoldConfig{Dial: cluster.Dialer(host), Address: netip.AddrPortFrom(a, app.EchoPort).String(), Count: count, Echo: echo}
 		var h *probe.Holder
-		s.wait(func(context.Context) (err error) { // a node may know of the address later than others
+		wait.Within(s.t, patience, func(context.Context) (err error) { // a node may know of the address later than others
 			h, err = probe.Hold(s.t.Context(), cfg)
 			return err
 		})
@@ -208,7 +209,7 @@ func (s *transcript) planChanges(c clients) {
 	for _, n := range cluster.Nodes() {
 		hops := s.nextHops(routed)
 		s.heraldctl("drain", n)
-		s.wait(func(ctx context.Context) error {
+		wait.Within(s.t, patience, func(ctx context.Context) error {
 			_, err := hops.Wait(ctx, func(now []netip.Addr) bool { return !slices.Contains(now, cluster.Host(n).IPv4) })
 			return err
 		})

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // What docs/security.md says of Pod Security is what the API server says.
@@ -64,7 +65,7 @@ func admitted(t *testing.T, level string, template corev1.PodTemplateSpec) error
 			t.Error(err)
 		}
 	})
-	begin(t).wait(func(ctx context.Context) error { // pods need it
+	wait.Within(t, patience, func(ctx context.Context) error { // pods need it
 		_, err := kube.CoreV1().ServiceAccounts(namespace.Name).Get(ctx, "default", metav1.GetOptions{})
 		return err
 	})

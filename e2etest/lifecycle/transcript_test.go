@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // transcript is what a person does and sees, with the seconds since the start.
@@ -30,7 +30,7 @@ func (s *transcript) say(format string, args ...any) {
 func (s *transcript) run(cmd func(ctx context.Context) *exec.Cmd) {
 	s.t.Helper()
 	shown := false
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		cmd := cmd(ctx)
 		if !shown {
 			s.say("$ %s", shell(cmd))
@@ -53,16 +53,6 @@ func (s *transcript) run(cmd func(ctx context.Context) *exec.Cmd) {
 
 // patience is for a machine that is busy. What may take how long is for the tests to say.
 const patience = 8 * time.Minute
-
-// wait waits until f returns nil, and fails the test when it has not when patience is over.
-func (s *transcript) wait(f func(ctx context.Context) error) {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience) // t.Context is over when clean-up begins
-	defer cancel()
-	if err := install.Until(ctx, func() error { return f(ctx) }); err != nil {
-		s.t.Fatal(err)
-	}
-}
 
 // kubectl runs kubectl.
 func (s *transcript) kubectl(args ...string) {

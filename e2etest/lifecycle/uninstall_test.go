@@ -16,6 +16,7 @@ import (
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/service"
 )
@@ -52,7 +53,7 @@ func TestUninstallingInAnyOrderLeavesNothing(t *testing.T) {
 	t.Cleanup(func() { begin(t).kubectl("delete", "--wait", "-f", services) })
 	ctl(begin(t), "cleanup") // events of earlier tests
 	var before map[string]string
-	begin(t).wait(func(ctx context.Context) error { // until two looks show the same, and earlier tests' namespaces are gone
+	wait.Within(t, patience, func(ctx context.Context) error { // until two looks show the same, and earlier tests' namespaces are gone
 		namespaces, err := kube.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
@@ -78,7 +79,7 @@ func TestUninstallingInAnyOrderLeavesNothing(t *testing.T) {
 		{"the manifest at once", func(s *transcript) {}},
 		{"the kinds first", func(s *transcript) {
 			s.kubectl(crds...)
-			s.wait(func(ctx context.Context) error { // a controller without any pool takes its addresses back
+			wait.Within(s.t, patience, func(ctx context.Context) error { // a controller without any pool takes its addresses back
 				list, err := kube.CoreV1().Services("default").List(ctx, metav1.ListOptions{})
 				for _, svc := range list.Items {
 					if len(svc.Status.LoadBalancer.Ingress) > 0 {
@@ -101,7 +102,7 @@ func TestUninstallingInAnyOrderLeavesNothing(t *testing.T) {
 			s.addresses("local")
 			s.addresses("classed")
 			ctl(s, "drain", "n1")
-			s.wait(func(ctx context.Context) error { return marked(ctx) })
+			wait.Within(s.t, patience, func(ctx context.Context) error { return marked(ctx) })
 
 			s.say("and away with it")
 			order.first(s)
@@ -137,7 +138,7 @@ func marked(ctx context.Context) error {
 // same waits until everything is as it was.
 func (s *transcript) same(before map[string]string) {
 	s.t.Helper()
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		after, err := everything(ctx)
 		if err != nil {
 			return err

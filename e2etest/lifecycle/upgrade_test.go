@@ -20,6 +20,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // pools are one of addresses on the nodes' network, and one that every node tells the router of.
@@ -130,7 +131,7 @@ func (s *transcript) give(node string, addrs []netip.Addr) {
 		}
 	}
 	for _, a := range addrs {
-		s.wait(func(context.Context) error {
+		wait.Within(s.t, patience, func(context.Context) error {
 			if who := s.owner(a); who != node {
 				return fmt.Errorf("%s is answered for by %s, want %s", a, who, node)
 			}
@@ -164,7 +165,7 @@ func (s *transcript) settled(tag string) {
 // running waits until the images of a tag run everywhere.
 func (s *transcript) running(tag string) {
 	s.t.Helper()
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		pods, err := kube.CoreV1().Pods(install.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
@@ -181,7 +182,7 @@ func (s *transcript) running(tag string) {
 // ringed waits until every speaker sees all others, none of them away, and has told the router of its Service.
 func (s *transcript) ringed() {
 	s.t.Helper()
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		for _, n := range cluster.Nodes() {
 			metrics, err := fetch(ctx, n)
 			if err != nil {
@@ -213,12 +214,12 @@ func (s *transcript) renew(node string) {
 		return &list.Items[0], nil
 	}
 	var old *corev1.Pod
-	s.wait(func(ctx context.Context) (err error) {
+	wait.Within(s.t, patience, func(ctx context.Context) (err error) {
 		old, err = pod(ctx)
 		return err
 	})
 	s.kubectl("delete", "pod", "--namespace", install.Namespace, old.Name)
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		now, err := pod(ctx)
 		if err == nil && (now.UID == old.UID || !slices.ContainsFunc(now.Status.Conditions, func(c corev1.PodCondition) bool {
 			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue

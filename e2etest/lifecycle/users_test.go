@@ -14,6 +14,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // held is how many established connections to each address are watched.
@@ -140,7 +141,7 @@ func (u *users) unharmed(s *transcript, past probe.Report) {
 // owner waits until exactly one node answers ARP or NDP for an address, and returns it.
 func (s *transcript) owner(a netip.Addr) (who string) {
 	s.t.Helper()
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		hosts, err := cluster.Responders(ctx, a, 5)
 		for who = range hosts {
 		}

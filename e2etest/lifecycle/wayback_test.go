@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -60,7 +61,7 @@ func wayBack(t *testing.T, current, earlier string, configure func(*transcript, 
 		}
 		return meta.FindStatusCondition(svc.Status.Conditions, service.ConditionReachable) != nil
 	}
-	s.wait(func(ctx context.Context) error {
+	wait.Within(s.t, patience, func(ctx context.Context) error {
 		if current == defaultManifest() && !reachable(ctx) { // with a ConfigMap, speakers report nothing
 			return fmt.Errorf("the Service has no condition %s", service.ConditionReachable)
 		}

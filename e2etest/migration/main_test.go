@@ -21,6 +21,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/tools/oci"
 )
 
@@ -56,7 +57,7 @@ func TestMain(m *testing.M) {
 			if err := s.App(ctx); err != nil {
 				return err
 			}
-			return install.Until(ctx, func() error { return install.DeploymentReady(ctx, kube, metalLBNamespace, "controller") })
+			return wait.Until(ctx, func() error { return install.DeploymentReady(ctx, kube, metalLBNamespace, "controller") })
 		},
 	})
 }
@@ -115,16 +116,6 @@ func metalLB(ctx context.Context, dir string) (archives []string, manifest []byt
 		manifest = append(append(manifest, "---\n"...), out...)
 	}
 	return archives, manifest, nil
-}
-
-// within calls f until it returns nil. After d, the test fails with the last error of f.
-func within(t *testing.T, d time.Duration, f func(ctx context.Context) error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	defer cancel()
-	if err := install.UntilEvery(ctx, 200*time.Millisecond, func() error { return f(ctx) }); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // ctl runs heraldctl and returns its standard output. It fails the test if the exit code is another one.

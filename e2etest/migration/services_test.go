@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // metalLBObjects is MetalLB's configuration: a pool of LAN addresses, and one of addresses that are announced to routers.
@@ -90,7 +92,7 @@ var namespaces = []string{"default", "team-1", "team-2"}
 func waitForAddresses(t *testing.T, want int) map[string]string {
 	t.Helper()
 	var got map[string]string
-	within(t, 2*time.Minute, func(ctx context.Context) error {
+	wait.Within(t, 2*time.Minute, func(ctx context.Context) error {
 		list, err := kube.CoreV1().Services("").List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err

@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // switchedLabel is the label of nodes on which Herald has replaced MetalLB for BGP.
@@ -38,7 +39,7 @@ func TestMigrationFromMetalLB(t *testing.T) {
 	l2 := netip.MustParseAddr(strings.Split(before["default/"+l2Service], ",")[0])
 	routed := netip.MustParseAddr(before["default/"+bgpService])
 	watcher, router := watchers(t, l2, routed)
-	within(t, time.Minute, func(context.Context) error { return checkNextHops(router, nodes) })
+	wait.Within(t, time.Minute, func(context.Context) error { return checkNextHops(router, nodes) })
 	clients := []*probe.Connector{connect(t, lab.Client, l2), connect(t, lab.Remote, routed)}
 	for _, c := range clients {
 		waitForConnections(t, c)
@@ -52,20 +53,20 @@ func TestMigrationFromMetalLB(t *testing.T) {
 			kubectl(t, "patch", "bgppeers.heraldlb.io", "router", "--type", "merge", "-p", `{"spec":{"nodeSelectors":[{"matchLabels":{"`+switchedLabel+`":"true"}}]}}`)
 			kubectl(t, "apply", "--server-side", "-f", filepath.Join(root, "manifests", "herald.yaml"))
 			waitForHerald(t)
-			within(t, time.Minute, checkAllocated)
+			wait.Within(t, time.Minute, checkAllocated)
 			checkAddresses(t, "with Herald's controller", before)
 		}) &&
 		t.Run("replace layer 2 on all nodes", func(t *testing.T) {
 			kubectl(t, "-n", metalLBNamespace, "delete", "l2advertisements.metallb.io", "--all")
 			kubectl(t, "apply", "--server-side", "-f", filepath.Join(dir, "layer2.yaml"))
-			within(t, time.Minute, func(context.Context) error { return checkAnnounced(t, "L2", before) })
+			wait.Within(t, time.Minute, func(context.Context) error { return checkAnnounced(t, "L2", before) })
 		}) &&
 		t.Run("replace BGP node by node", func(t *testing.T) {
 			kubectl(t, "-n", metalLBNamespace, "patch", "daemonset", "speaker", "--type", "merge", "-p", `{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null},`+
 				`"template":{"spec":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"`+switchedLabel+`","operator":"DoesNotExist"}]}]}}}}}}}`)
 			for _, node := range cluster.Nodes() {
 				kubectl(t, "label", "node", node, switchedLabel+"=true")
-				within(t, time.Minute, func(context.Context) error {
+				wait.Within(t, time.Minute, func(context.Context) error {
 					for line := range strings.Lines(ctl(t, 0, "peers")) {
 						if f := strings.Fields(line); len(f) > 3 && f[1] == node && f[3] == "Established" {
 							return checkNextHops(router, nodes)
@@ -81,14 +82,14 @@ func TestMigrationFromMetalLB(t *testing.T) {
 			for _, node := range cluster.Nodes() {
 				kubectl(t, "label", "node", node, switchedLabel+"-")
 			}
-			within(t, time.Minute, func(ctx context.Context) error {
+			wait.Within(t, time.Minute, func(ctx context.Context) error {
 				pods, err := kube.CoreV1().Pods(metalLBNamespace).List(ctx, metav1.ListOptions{})
 				if err == nil && len(pods.Items) > 0 {
 					err = fmt.Errorf("%d pods of MetalLB still exist", len(pods.Items))
 				}
 				return err
 			})
-			within(t, time.Minute, func(context.Context) error { return checkAnnounced(t, "", before) })
+			wait.Within(t, time.Minute, func(context.Context) error { return checkAnnounced(t, "", before) })
 			checkAddresses(t, "without MetalLB", before)
 		})
 	for _, c := range clients {
@@ -155,7 +156,7 @@ func checkObserving(t *testing.T, dir string, before map[string]string, watcher 
 		kubectl(t, "apply", "--server-side", "-f", filepath.Join(dir, name))
 	}
 	waitForHerald(t)
-	within(t, time.Minute, func(context.Context) error { return checkAnnounced(t, "", before) })
+	wait.Within(t, time.Minute, func(context.Context) error { return checkAnnounced(t, "", before) })
 	out := ctl(t, 0, "observe")
 	t.Logf("heraldctl observe:\n%s", out)
 	if !strings.Contains(out, "50 of 50 Services would keep") || !strings.Contains(out, "run with --observe") {

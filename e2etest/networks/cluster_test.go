@@ -20,6 +20,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // cluster is a cluster with a management network, Herald, and Services with an address of each family.
@@ -68,7 +69,7 @@ func newCluster(t *testing.T, services int) *cluster {
 	if err := l.Apply(t.Context(), manifest); err != nil {
 		t.Fatal(err)
 	}
-	c.until(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		list, err := c.kube.CoreV1().Services("default").List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
@@ -195,7 +196,7 @@ func (c *cluster) processesAreReplaced() {
 				c.Fatal(err)
 			}
 		}
-		c.until(func(ctx context.Context) error { return c.reports(ctx, n) })
+		wait.Within(c, patience, func(ctx context.Context) error { return c.reports(ctx, n) })
 	}
 	w.check(stays)
 	end()
@@ -225,7 +226,7 @@ func (c *cluster) speakersAreDeleted() {
 	if err := pods.DeleteCollection(c.Context(), metav1.DeleteOptions{}, speakers); err != nil {
 		c.Fatal(err)
 	}
-	c.until(func(ctx context.Context) error {
+	wait.Within(c, patience, func(ctx context.Context) error {
 		for _, p := range old.Items {
 			if _, err := pods.Get(ctx, p.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 				return fmt.Errorf("speaker %s is still there: %w", p.Name, err)

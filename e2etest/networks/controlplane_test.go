@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 var controlPlaneRounds = flag.Int("control-plane-rounds", 0, "how often each fault happens to each node of a control plane; 0 runs no API servers")
@@ -84,13 +85,13 @@ func TestOneAddressForTheAPIServers(t *testing.T) {
 	p.configured("n2", "add")
 	p.startSpeaker("n1")
 	p.members = nodes[:1]
-	p.until(func(ctx context.Context) error { return p.shows(ctx, "n1", "herald_layer2_conflicts 1") })
+	wait.Within(p, patience, func(ctx context.Context) error { return p.shows(ctx, "n1", "herald_layer2_conflicts 1") })
 	if n := p.owner(); n != "n2" {
 		t.Fatalf("%s has the address while kube-vip does", n)
 	}
 	p.configured("n2", "del")
 	began := time.Now()
-	p.until(func(context.Context) error {
+	wait.Within(p, patience, func(context.Context) error {
 		if n := p.owner(); n != "n1" {
 			return fmt.Errorf("%s has the address", n)
 		}

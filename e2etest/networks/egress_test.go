@@ -22,6 +22,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -135,7 +136,7 @@ func TestServerOutsideOnlySeesTheAddressOfTheService(t *testing.T) {
 	server, trial := s.outside(9000), s.outside(9001)
 	usesAddress := func(node string) {
 		t.Helper()
-		s.until(func(context.Context) error {
+		wait.Within(s, patience, func(context.Context) error {
 			conn, err := s.call(node, trial)
 			if err != nil {
 				return err

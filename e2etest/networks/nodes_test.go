@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // Differences between nodes must not prevent them from agreeing on one owner for each address.
@@ -39,7 +40,7 @@ func TestNodesAgreeWhateverTheyAreLike(t *testing.T) {
 			s.waitForRing()
 			if tc.as == nil { // gossip does not work well, and each node reports why
 				for _, n := range nodes {
-					s.until(func(ctx context.Context) error { return s.shows(ctx, n, "herald_gossip_udp_blocked_members 2") })
+					wait.Within(s, patience, func(ctx context.Context) error { return s.shows(ctx, n, "herald_gossip_udp_blocked_members 2") })
 				}
 				return
 			}

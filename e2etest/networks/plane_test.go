@@ -24,12 +24,12 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/app"
-	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/lab/pki"
 	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // plane is a control plane. Each node runs an etcd member, an API server, and Herald's program for their common
@@ -176,7 +176,7 @@ func (p *plane) startEtcd(node string) {
 		for _, n := range p.members {
 			all = append(all, n+"="+peer(n))
 		}
-		p.until(func(ctx context.Context) error {
+		wait.Within(p, patience, func(ctx context.Context) error {
 			client := http.Client{Transport: &http.Transport{DialContext: p.Dialer(p.members[0]), DisableKeepAlives: true}}
 			body, _ := json.Marshal(map[string][]string{"peerURLs": {peer(node)}})
 			answer, err := client.Post("http://127.0.0.1:2379/v3/cluster/member/add", "application/json", bytes.NewReader(body))
@@ -224,7 +224,7 @@ func (p *plane) join(node string) {
 // ready waits until Herald reports that a node's API server is ready and that all nodes are in its ring.
 func (p *plane) ready(node string) {
 	p.Helper()
-	p.until(func(ctx context.Context) error {
+	wait.Within(p, patience, func(ctx context.Context) error {
 		return p.shows(ctx, node, "herald_service_path_down 0", fmt.Sprint("herald_gossip_members ", len(p.members)), "herald_steering_active 1")
 	})
 }
@@ -342,7 +342,7 @@ func (p *plane) create(name string) {
 // file.
 func (p *plane) watchConfigMaps(node string) (said string) {
 	p.Helper()
-	p.until(func(ctx context.Context) error { // only that API server's certificate has the name, so retry until the connection reaches it
+	wait.Within(p, patience, func(ctx context.Context) error { // only that API server's certificate has the name, so retry until the connection reaches it
 		file, err := os.CreateTemp(p.dir, "watch")
 		if err != nil {
 			return err
@@ -376,7 +376,7 @@ func (p *plane) watchConfigMaps(node string) (said string) {
 func (p *plane) shown(said, name string) error {
 	ctx, cancel := context.WithTimeout(p.Context(), 3*time.Second)
 	defer cancel()
-	return install.Until(ctx, func() error {
+	return wait.Until(ctx, func() error {
 		text, err := os.ReadFile(said)
 		if err == nil && !bytes.Contains(text, []byte("configmap/"+name+"\n")) {
 			err = fmt.Errorf("kubectl get --watch does not show ConfigMap %s, but %s", name, text)

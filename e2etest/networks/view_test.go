@@ -12,6 +12,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // patience limits every wait. It is enough for busy machines.
@@ -45,20 +46,10 @@ func (v *view) listen(host, addr string) (l net.Listener) {
 	return l
 }
 
-// until waits until f returns nil.
-func (v *view) until(f func(ctx context.Context) error) {
-	v.Helper()
-	ctx, cancel := context.WithTimeout(v.Context(), patience)
-	defer cancel()
-	if err := install.Until(ctx, func() error { return f(ctx) }); err != nil {
-		v.Fatal(err)
-	}
-}
-
 // waitForRing waits until all speakers are ready and consider all others alive.
 func (v *view) waitForRing() {
 	v.Helper()
-	v.until(func(ctx context.Context) error {
+	wait.Within(v, patience, func(ctx context.Context) error {
 		for _, n := range v.members {
 			if _, err := install.SpeakerPage(ctx, v.hosts, n, "/readyz"); err != nil {
 				return err
@@ -79,7 +70,7 @@ func (v *view) shows(ctx context.Context, node string, lines ...string) error {
 // findOwners waits until exactly one host replies for each address, and updates owners.
 func (v *view) findOwners() {
 	v.Helper()
-	v.until(func(context.Context) error {
+	wait.Within(v, patience, func(context.Context) error {
 		w := v.watch()
 		<-time.After(10 * queryInterval)
 		w.survey.Stop()

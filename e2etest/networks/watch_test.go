@@ -10,6 +10,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 const (
@@ -114,7 +115,7 @@ func (w *watch) late() time.Duration {
 // waitForReplies waits until there was a reply for each address.
 func (w *watch) waitForReplies() *watch {
 	w.Helper()
-	w.until(func(context.Context) error {
+	wait.Within(w, patience, func(context.Context) error {
 		for a := range w.owners {
 			r, err := w.survey.Report(a)
 			if err != nil {
@@ -132,7 +133,7 @@ func (w *watch) waitForReplies() *watch {
 // waitUntilGone waits until other nodes reply for all addresses that a node had.
 func (w *watch) waitUntilGone(node string) {
 	w.Helper()
-	w.until(func(context.Context) error {
+	wait.Within(w, patience, func(context.Context) error {
 		for a, place := range w.owners {
 			r, err := w.survey.Report(a)
 			if err != nil {

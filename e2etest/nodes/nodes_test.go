@@ -21,6 +21,7 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube/leader"
 )
 
@@ -59,13 +60,8 @@ func (s site) must(err error) {
 	}
 }
 
-// eventually calls f until it returns nil, for at most a minute.
-func (s site) eventually(f func(context.Context) error) {
-	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
-	defer cancel()
-	s.must(install.UntilEvery(ctx, 50*time.Millisecond, func() error { return f(ctx) }))
-}
+// patience limits each wait.
+const patience = time.Minute
 
 // has waits until a Service has exactly the IPv4 addresses of these nodes.
 func (s site) has(name string, nodes ...string) {
@@ -74,7 +70,7 @@ func (s site) has(name string, nodes ...string) {
 	for _, node := range nodes {
 		want = append(want, s.Lab.Host(node).IPv4.String())
 	}
-	s.eventually(func(ctx context.Context) error {
+	wait.Within(s, patience, func(ctx context.Context) error {
 		svc, err := s.Kube.CoreV1().Services("default").Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -93,7 +89,7 @@ func (s site) has(name string, nodes ...string) {
 // answers waits until the test application answers a client on the address of a node.
 func (s site) answers(node string) {
 	s.Helper()
-	s.eventually(func(ctx context.Context) error {
+	wait.Within(s, patience, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		at := netip.AddrPortFrom(s.Lab.Host(node).IPv4, 80).String()
@@ -105,7 +101,7 @@ func (s site) answers(node string) {
 // says waits until a command of heraldctl prints a text, and succeeds or fails.
 func (s site) says(command string, succeeds bool, text string) {
 	s.Helper()
-	s.eventually(func(ctx context.Context) error {
+	wait.Within(s, patience, func(ctx context.Context) error {
 		args := append(strings.Fields(command), "--kubeconfig", s.Lab.Kubeconfig())
 		out, err := s.Lab.Command(ctx, lab.CP, filepath.Join(s.Root, "bin", "heraldctl"), args...).CombinedOutput()
 		if (err == nil) != succeeds || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) {

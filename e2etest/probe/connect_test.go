@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/app"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 const (
@@ -29,15 +30,6 @@ const (
 // loopback is an address that no outgoing connection and no other run of these tests uses. A port that a test releases
 // for a while is therefore still free later.
 var loopback = netip.AddrFrom4([4]byte{127, 77, byte(os.Getpid() >> 8), byte(os.Getpid())}).String()
-
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %s: %s", patience, what)
-		}
-	}
-}
 
 // web is an HTTP server that answers like the test application.
 type web struct {
@@ -87,7 +79,7 @@ func (w *web) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 	out.Write(app.Answer{Node: w.node, Pod: "p-" + w.node, ClientAddress: r.RemoteAddr, Protocol: r.Proto}.Line())
 }
 
-func wait(t *testing.T, c *Connector, n int) {
+func waitForAttempts(t *testing.T, c *Connector, n int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -99,7 +91,7 @@ func wait(t *testing.T, c *Connector, n int) {
 func TestConnectCountsAnswersByNode(t *testing.T) {
 	w := startWeb(t, "n1")
 	c := Connect(t.Context(), ConnectConfig{Address: w.address})
-	wait(t, c, 20)
+	waitForAttempts(t, c, 20)
 	r := c.Stop()
 	if r.Successes < 20 || len(r.Failures) > 0 || r.Attempts != r.Successes || len(r.Samples) != r.Attempts {
 		t.Errorf("%s: %d attempts, %d successes, failures %v", r, r.Attempts, r.Successes, r.Failures)
@@ -115,14 +107,14 @@ func TestConnectCountsAnswersByNode(t *testing.T) {
 func TestOutageIsReportedAsAGap(t *testing.T) {
 	w := startWeb(t, "n1")
 	c := Connect(t.Context(), ConnectConfig{Address: w.address})
-	wait(t, c, 5)
+	waitForAttempts(t, c, 5)
 	began := time.Now()
 	w.stop()
 	time.Sleep(outage)
 	w.node = "n2"
 	w.start()
 	lasted := time.Since(began)
-	wait(t, c, 5)
+	waitForAttempts(t, c, 5)
 	r := c.Stop()
 	showsOutage(t, r, began, lasted)
 	// The first failed attempts may have been accepted before the server ended.
@@ -155,14 +147,14 @@ func showsOutage(t *testing.T, r Report, began time.Time, lasted time.Duration) 
 func TestPendingAttemptsDoNotDelayOthers(t *testing.T) {
 	w := startWeb(t, "n1")
 	c := Connect(t.Context(), ConnectConfig{Address: w.address, Timeout: 150 * time.Millisecond})
-	wait(t, c, 5)
+	waitForAttempts(t, c, 5)
 	hang := make(chan struct{})
 	w.hang.Store(&hang)
 	began := time.Now()
-	eventually(t, "twenty attempts time out, each on its own", func() bool { return len(c.Report().Failures) >= 20 })
+	wait.For(t, "twenty attempts time out, each on its own", func() bool { return len(c.Report().Failures) >= 20 })
 	lasted := time.Since(began)
 	w.hang.Store(nil)
-	wait(t, c, 5)
+	waitForAttempts(t, c, 5)
 	close(hang)
 	r := c.Stop()
 	if !r.Failures[0].TimedOut() {
@@ -182,7 +174,7 @@ func TestPendingAttemptsAreLimited(t *testing.T) {
 	w.hang.Store(&hang)
 	w.limit = 3
 	c := Connect(t.Context(), ConnectConfig{Address: w.address, InFlight: 3, Timeout: patience})
-	eventually(t, "attempts are skipped", func() bool { return c.Report().Skipped >= 10 })
+	wait.For(t, "attempts are skipped", func() bool { return c.Report().Skipped >= 10 })
 	if w.over.Load() {
 		t.Error("more than 3 attempts at once")
 	}
@@ -197,7 +189,7 @@ func TestWaitReturnsTheLastFailure(t *testing.T) {
 	w.stop()
 	c := Connect(t.Context(), ConnectConfig{Address: w.address})
 	defer c.Stop()
-	eventually(t, "an attempt fails", func() bool { return len(c.Report().Failures) > 0 })
+	wait.For(t, "an attempt fails", func() bool { return len(c.Report().Failures) > 0 })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	err := c.Wait(ctx, 2)
@@ -214,7 +206,7 @@ func TestConnectEndsWithItsContext(t *testing.T) {
 	w := startWeb(t, "n1")
 	ctx, cancel := context.WithCancel(t.Context())
 	c := Connect(ctx, ConnectConfig{Address: w.address})
-	wait(t, c, 1)
+	waitForAttempts(t, c, 1)
 	cancel()
 	select {
 	case <-c.stopped:
@@ -226,7 +218,7 @@ func TestConnectEndsWithItsContext(t *testing.T) {
 func TestHelloReadsTheGreeting(t *testing.T) {
 	s := startStream(t, time.Millisecond)
 	c := Connect(t.Context(), ConnectConfig{Address: s.address(), Exchange: Hello})
-	wait(t, c, 5)
+	waitForAttempts(t, c, 5)
 	if r := c.Stop(); len(r.Failures) > 0 || r.Nodes[0].Node != "n1" {
 		t.Errorf("%s: %v", r, r.Failures)
 	}
@@ -241,7 +233,7 @@ func TestAnswersOfOtherServersAreFailures(t *testing.T) {
 	go other.Serve(l)
 	defer other.Close()
 	c := Connect(t.Context(), ConnectConfig{Address: l.Addr().String()})
-	eventually(t, "an attempt fails", func() bool { return len(c.Report().Failures) > 0 })
+	wait.For(t, "an attempt fails", func() bool { return len(c.Report().Failures) > 0 })
 	if r := c.Stop(); r.Successes > 0 || !strings.Contains(r.Failures[0].Err.Error(), "404") {
 		t.Errorf("%s: %v", r, r.Failures[0].Err)
 	}
@@ -271,13 +263,13 @@ func TestUnansweredDatagramsAreReportedAsAGap(t *testing.T) {
 	})
 	t.Cleanup(func() { socket.Close(); serving.Wait() })
 	c := Connect(t.Context(), ConnectConfig{Network: "udp", Address: socket.LocalAddr().String(), Timeout: 100 * time.Millisecond})
-	wait(t, c, 5)
+	waitForAttempts(t, c, 5)
 	silent.Store(true)
 	began := time.Now()
 	time.Sleep(outage)
 	silent.Store(false)
 	lasted := time.Since(began)
-	wait(t, c, 5)
+	waitForAttempts(t, c, 5)
 	r := c.Stop()
 	showsOutage(t, r, began, lasted)
 	if len(r.Failures) == 0 || !errors.Is(r.Failures[0].Err, os.ErrDeadlineExceeded) {

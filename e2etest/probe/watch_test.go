@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestWatchReportsOwnersAndOverlaps(t *testing.T) {
@@ -69,7 +71,7 @@ func TestWatchFindsEveryStationThatReplies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "two stations answer for a while", func() bool {
+		wait.For(t, "two stations answer for a while", func() bool {
 			r, err := w.Report()
 			if err != nil {
 				t.Fatal(err)

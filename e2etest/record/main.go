@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // nodes is the number of nodes in the lab. One dies, and two take over.
@@ -88,7 +89,7 @@ func prepare(ctx context.Context, l *lab.Lab, kube kubernetes.Interface, root st
 	if err := l.Apply(ctx, append(append(sample, app.Deployment{Replicas: nodes}.Manifest()...), routers...)); err != nil {
 		return err
 	}
-	return install.Until(ctx, func() error { return install.DeploymentReady(ctx, kube, "default", "testapp") })
+	return wait.Until(ctx, func() error { return install.DeploymentReady(ctx, kube, "default", "testapp") })
 }
 
 // routers makes every node announce all addresses to the lab's router. The router does not support BFD, so the BFD session stays

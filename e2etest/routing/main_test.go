@@ -23,6 +23,7 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // patience limits each wait. It is long enough for a busy machine.
@@ -72,7 +73,7 @@ func (r rack) eventually(f func() error) {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), patience)
 	defer cancel()
-	if err := install.UntilEvery(ctx, 200*time.Millisecond, f); err != nil {
+	if err := wait.Until(ctx, f); err != nil {
 		r.Fatalf("%v\n%s", err, r.heraldctl("peers"))
 	}
 }

@@ -24,14 +24,12 @@ import (
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/situations/page"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // patience is the timeout of each command of a script. Most succeed within a second. The restart of a speaker or controller
 // takes several seconds, and a new leader after the death of the last one takes 15.
 var patience = flag.Duration("patience", time.Minute, "the `timeout` of each command of a script")
-
-// pollInterval is the time between two attempts of a command that waits.
-const pollInterval = 250 * time.Millisecond
 
 // commands are the commands of scripts, in addition to those of testscript. Commands that check something wait until it is
 // true.
@@ -88,7 +86,7 @@ func requireArgs(ts *testscript.TestScript, args []string, minimum int, usage st
 func waitUntil(ts *testscript.TestScript, f func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), *patience)
 	defer cancel()
-	ts.Check(install.UntilEvery(ctx, pollInterval, func() error { return f(ctx) }))
+	ts.Check(wait.Until(ctx, func() error { return f(ctx) }))
 }
 
 func apply(ts *testscript.TestScript, neg bool, args []string) {
@@ -141,7 +139,7 @@ var actions = map[string]func(ctx context.Context, dir string, args []string) ([
 		return nil, do(ctx, args[1])
 	},
 	"whole": func(ctx context.Context, _ string, _ []string) ([]byte, error) {
-		return nil, install.UntilEvery(ctx, pollInterval, func() error { return checkInstallation(ctx) })
+		return nil, wait.Until(ctx, func() error { return checkInstallation(ctx) })
 	},
 }
 

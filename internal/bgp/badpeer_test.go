@@ -13,6 +13,7 @@ import (
 	wire "github.com/osrg/gobgp/v4/pkg/packet/bgp"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // router calls play for each connection to port 179 of a host's address, until the test ends.
@@ -101,7 +102,7 @@ func TestMisbehavingPeersDoNotAffectOthers(t *testing.T) {
 		"talker":  "sends more than 5000 prefixes",
 		"tired":   "hold timer expired",
 	} {
-		eventually(t, peer+": "+why, func() bool { return strings.Contains(sessionOf(s, peer).LastError, why) })
+		wait.For(t, peer+": "+why, func() bool { return strings.Contains(sessionOf(s, peer).LastError, why) })
 	}
 	s.change(s.peers, toAll("203.0.113.2/32"))
 	has(t, good.route, "203.0.113.2/32")
@@ -144,7 +145,7 @@ func TestRetryIsQuickAfterManyRefusals(t *testing.T) {
 		case <-enough:
 			t.Fatalf("the router was tried %d times in %v", n, testPatience)
 		}
-		eventually(t, "the session waits", func() bool { return sessionOf(s, "tor").State == Idle })
+		wait.For(t, "the session waits", func() bool { return sessionOf(s, "tor").State == Idle })
 		s.resync()
 	}
 }
@@ -155,7 +156,7 @@ func TestSessionIsEstablishedAfterTheRoutersASNumberIsCorrected(t *testing.T) {
 	b := newBIRD(h, fmt.Sprintf(conf, 64512))
 	s := newSpeaker(t)
 	s.Set(peersOf(t, "four {peerAddress: 192.0.2.1, myASN: 64512, dynamicASN: external, connectTime: 1s}"), toAll("203.0.113.1/32"))
-	eventually(t, "the node's own AS number is refused", func() bool { return strings.Contains(sessionOf(s, "four").LastError, "own") })
+	wait.For(t, "the node's own AS number is refused", func() bool { return strings.Contains(sessionOf(s, "four").LastError, "own") })
 	b.stop()
 	b = newBIRD(h, fmt.Sprintf(conf, 64513))
 	s.sessions.mu.Lock()

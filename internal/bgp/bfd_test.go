@@ -7,6 +7,7 @@ import (
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/bgp/bfd"
 )
 
@@ -63,7 +64,7 @@ bfd
 		got := sessionOf(s, peer)
 		return got.State == Waiting && strings.Contains(got.LastError, "bfdStrictMode waits for BFD")
 	}
-	eventually(t, "BIRD's connection is refused", func() bool {
+	wait.For(t, "BIRD's connection is refused", func() bool {
 		return strings.Contains(b.ask("show protocols all tor"), "Connection refused") || strings.Contains(b.ask("show protocols all tor"), "Connection closed")
 	})
 	for peer, router := range bfdOf {
@@ -71,15 +72,15 @@ bfd
 			t.Errorf("%s without BFD: %+v", peer, sessionOf(s, peer))
 		}
 		router.on()
-		eventually(t, peer+" is established, with BFD", func() bool {
+		wait.For(t, peer+" is established, with BFD", func() bool {
 			got := sessionOf(s, peer)
 			return got.State == Established && got.BFD != nil && got.BFD.State == bfd.Up
 		})
 		router.off()
-		eventually(t, peer+" waits again", func() bool { return held(peer) })
+		wait.For(t, peer+" waits again", func() bool { return held(peer) })
 	}
 	b.ask("enable bfd1")
-	eventually(t, "BIRD is back", func() bool { return sessionOf(s, "bird").State == Established })
+	wait.For(t, "BIRD is back", func() bool { return sessionOf(s, "bird").State == Established })
 	has(t, b.route, "203.0.113.1/32")
 	if got := sessionOf(s, "bird").LastError; !strings.Contains(got, "BFD") {
 		t.Errorf("the reason for the end of the session is %q", got)

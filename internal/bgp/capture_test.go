@@ -16,6 +16,7 @@ import (
 	wire "github.com/osrg/gobgp/v4/pkg/packet/bgp"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 var capture = flag.Bool("capture", false, "write testdata/messages anew, from what FRR and BIRD send")
@@ -184,14 +185,14 @@ func TestCapturedMessages(t *testing.T) {
 	s := newSpeaker(t)
 	s.Set(peers, toAll("203.0.113.1/32"))
 	for _, p := range peers {
-		eventually(t, p.Name+"'s routes are there", func() bool { return sessionOf(s, p.Name).Received >= 2 })
+		wait.For(t, p.Name+"'s routes are there", func() bool { return sessionOf(s, p.Name).Received >= 2 })
 		got := sessionOf(s, p.Name)
 		if got.State != Established || got.ASN != 64513 || got.RouterID != netip.MustParseAddr("192.0.2.1") || !got.GracefulRestart ||
 			len(got.Families) != 2 || got.Families[0] != v1beta1.IPv4 {
 			t.Errorf("%s: %+v", p.Name, got)
 		}
 		close(more[p.Name])
-		eventually(t, p.Name+" says why it ends", func() bool { return strings.Contains(sessionOf(s, p.Name).LastError, "maintenance of rack 7") })
+		wait.For(t, p.Name+" says why it ends", func() bool { return strings.Contains(sessionOf(s, p.Name).LastError, "maintenance of rack 7") })
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/docs/page"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/config"
 )
@@ -78,7 +79,7 @@ func documented(t *testing.T, r pageRouter, link string) {
 	missesNone(t, s, there, 10_001)
 	logMemory(t, used)
 	if peer.BFD != nil {
-		eventually(t, "BFD is up", func() bool {
+		wait.For(t, "BFD is up", func() bool {
 			got := sessionOf(s, peer.Name)
 			return got.BFD != nil && got.BFD.State == bfd.Up
 		})
@@ -110,7 +111,7 @@ func (r pageRouter) peerOn(t *testing.T) Peer {
 // session.
 func missesNone(t *testing.T, s *Speaker, r routerProcess, routes int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("the router has %d routes", routes), func() bool { return r.holds(routes) })
+	wait.For(t, fmt.Sprintf("the router has %d routes", routes), func() bool { return r.holds(routes) })
 	before := s.Sessions()[0]
 	looks, missing := 0, 0
 	for end := time.Now().Add(*watchFor); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {

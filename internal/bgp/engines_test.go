@@ -14,6 +14,7 @@ import (
 	"github.com/go-kit/log"
 	gobgp "github.com/osrg/gobgp/v4/pkg/server"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 )
 
@@ -106,7 +107,7 @@ func TestStoppedEngineIsRemovedFromMemory(t *testing.T) {
 		e.stop(true, "")
 		return weak.Make(e.server)
 	}()
-	eventually(t, "GoBGP and its routes are gone from memory", func() bool {
+	wait.For(t, "GoBGP and its routes are gone from memory", func() bool {
 		runtime.GC()
 		return server.Value() == nil
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 )
 
@@ -58,7 +59,7 @@ router bgp 64513
 		peers[0].Password = "another"
 		changed := time.Now()
 		s.change(peers, nil)
-		eventually(t, "the session is down, and up with the new password", func() bool {
+		wait.For(t, "the session is down, and up with the new password", func() bool {
 			return sessionOf(s, "four").State == Established && sessionOf(s, "four").Since.After(changed)
 		})
 		has(t, f.route, "203.0.113.1/32", "64512 64512")
@@ -102,6 +103,6 @@ router bgp 64513
 		"port":     "connection refused",
 		"source":   "has no interface nothere",
 	} {
-		eventually(t, peer+" says "+why, func() bool { return strings.Contains(sessionOf(s, peer).LastError, why) })
+		wait.For(t, peer+" says "+why, func() bool { return strings.Contains(sessionOf(s, peer).LastError, why) })
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestFullTableDoesNotEndTheSession(t *testing.T) { sendsAll(t, "bird") }
@@ -39,12 +41,12 @@ func sendsAll(t *testing.T, language string) {
 	newBIRD(h.behind([]string{"198.18.0.1/24"}, []string{"198.18.0.2/24"}), upstream(table))
 	r.conf = above + "\n" + r.conf
 	there := r.start(h)
-	eventually(t, "the router has a full table", func() bool { return there.holds(table) })
+	wait.For(t, "the router has a full table", func() bool { return there.holds(table) })
 
 	used := memory(t)
 	s := newSpeaker(t)
 	s.Set([]Peer{r.peerOn(t)}, toAll(hostRoutes(own)...))
-	eventually(t, "the router has sent all", func() bool { return sessionOf(s, "tor").Received >= received })
+	wait.For(t, "the router has sent all", func() bool { return sessionOf(s, "tor").Received >= received })
 	missesNone(t, s, there, own)
 	logMemory(t, used)
 	if got := sessionOf(s, "tor"); !got.Crowded() {

@@ -14,6 +14,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/config"
 )
@@ -133,7 +134,7 @@ func TestOnlyChangesAreSent(t *testing.T) {
 	check(t, err)
 	check(t, netlink.AddrAdd(here, nettest.Address(t, "2001:db8:10::11/64")))
 	check(t, p.hb.NL.AddrAdd(there, nettest.Address(t, "2001:db8:10::1/64")))
-	eventually(t, "BIRD has an IPv6 address", func() bool { return strings.Contains(p.bird.ask("show interfaces"), "2001:db8:10::1") })
+	wait.For(t, "BIRD has an IPv6 address", func() bool { return strings.Contains(p.bird.ask("show interfaces"), "2001:db8:10::1") })
 	since := upSince(t, s, "frr")
 	peers[0].Families = []v1beta1.IPFamily{v1beta1.IPv4, v1beta1.IPv6}
 	s.change(peers, toAll("2001:db8:2::1/128"))
@@ -155,7 +156,7 @@ func TestRestartedPeerReceivesAllRoutes(t *testing.T) {
 	has(t, p.frr.route, "203.0.113.1/32")
 	since := upSince(t, s, "frr")
 	p.bird.stop()
-	eventually(t, "the session ends", func() bool { return sessionOf(s, "bird").State != Established })
+	wait.For(t, "the session ends", func() bool { return sessionOf(s, "bird").State != Established })
 	s.change(s.peers, toAll("203.0.113.2/32"))
 	again := newBIRD(p.hb, birdOf(20, plain))
 	has(t, again.route, "203.0.113.1/32")
@@ -164,7 +165,7 @@ func TestRestartedPeerReceivesAllRoutes(t *testing.T) {
 		t.Errorf("the other session was affected: %+v", got)
 	}
 	p.frr.ask("clear bgp *")
-	eventually(t, "FRR is back", func() bool { got := sessionOf(s, "frr"); return got.State == Established && got.Since.After(since) })
+	wait.For(t, "FRR is back", func() bool { got := sessionOf(s, "frr"); return got.State == Established && got.Since.After(since) })
 	has(t, p.frr.route, "203.0.113.1/32")
 }
 
@@ -230,7 +231,7 @@ func TestLongLivedGracefulRestart(t *testing.T) {
 	t.Cleanup(func() { s.Leave(t.Context(), Restart, 0) })
 	s.change(peers, toAll("203.0.113.1/32"))
 	for _, route := range []func(string) string{p.bird.route, p.frr.route} {
-		eventually(t, "the route is fresh again", func() bool {
+		wait.For(t, "the route is fresh again", func() bool {
 			r := route("203.0.113.1/32")
 			return r != "" && !strings.Contains(r, "65535,6") && !strings.Contains(r, "llgr-stale")
 		})
@@ -256,7 +257,7 @@ func TestRoutesRemainDuringARestartWithBFD(t *testing.T) {
 		t.Cleanup(func() { _ = m.Close() }) // unless the test came to its end
 		s.Set(peers, toAll("203.0.113.1/32"))
 		for _, p := range peers {
-			eventually(t, p.Name+" is established, and BFD up", func() bool {
+			wait.For(t, p.Name+" is established, and BFD up", func() bool {
 				got := sessionOf(s, p.Name)
 				return got.State == Established && got.GracefulRestart && got.BFD != nil && got.BFD.State == bfd.Up && time.Since(got.Since) > time.Second
 			})

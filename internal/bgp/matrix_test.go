@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/vishvananda/netlink"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // way says which addresses a session uses.
@@ -238,7 +240,7 @@ func TestSessions(t *testing.T) {
 						return // looked at in the end
 					}
 					if c.fails != "" {
-						eventually(t, "Herald says "+c.fails, func() bool { return strings.Contains(sessionOf(s, r.name(i)).LastError, c.fails) })
+						wait.For(t, "Herald says "+c.fails, func() bool { return strings.Contains(sessionOf(s, r.name(i)).LastError, c.fails) })
 						return
 					}
 					at := near[r]
@@ -274,13 +276,13 @@ func TestSessions(t *testing.T) {
 	}
 	cut(true)
 	for _, r := range racks {
-		eventually(t, r.link+": the hold timer expires", func() bool {
+		wait.For(t, r.link+": the hold timer expires", func() bool {
 			got := sessionOf(s, r.name(hold))
 			return got.State != Established && strings.Contains(got.LastError, "hold timer expired")
 		})
 	}
 	cut(false)
 	for _, r := range racks {
-		eventually(t, r.link+": the session is back", func() bool { return sessionOf(s, r.name(hold)).State == Established })
+		wait.For(t, r.link+": the session is back", func() bool { return sessionOf(s, r.name(hold)).State == Established })
 	}
 }

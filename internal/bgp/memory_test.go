@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	wire "github.com/osrg/gobgp/v4/pkg/packet/bgp"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // BenchmarkFirstAnnouncement announces all addresses to all routers at once. It measures this process, with the test's
@@ -46,7 +48,7 @@ func firstAnnouncement(b *testing.B, routes, routers int) {
 		used := memory(b)
 		s := another()
 		s.Set(peersOf(b, peers...), toAll(hostRoutes(routes)...))
-		eventually(b, "all routers have all routes", func() bool { return received.Load() == int64(routers*routes) })
+		wait.For(b, "all routers have all routes", func() bool { return received.Load() == int64(routers*routes) })
 		once, after := used()
 		most, inUse = max(most, once), max(inUse, after)
 		s.Leave(b.Context(), Restart, 0)

@@ -73,16 +73,6 @@ func (h *host) run(command []string) (stop func()) {
 // after a minute.
 const testPatience = 2 * time.Minute
 
-func eventually(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(testPatience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatalf("waited %s for: %s", testPatience, what)
-}
-
 func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // knock connects to port 179 of an address from an address of a host. It returns nil if the node closes the connection
@@ -57,7 +59,7 @@ protocol bgp six { local 2001:db8:1::1 as 64513; neighbor 2001:db8:1::11 as 6451
 	established := func(names ...string) {
 		t.Helper()
 		for _, name := range names {
-			eventually(t, name+" has a session", func() bool { return sessionOf(s, name).State == Established })
+			wait.For(t, name+" has a session", func() bool { return sessionOf(s, name).State == Established })
 		}
 	}
 	taken, err := net.Listen("tcp", "192.0.2.12:179") // another program of the node
@@ -91,7 +93,7 @@ protocol bgp six { local 2001:db8:1::1 as 64513; neighbor 2001:db8:1::11 as 6451
 	t.Run("the node listens as soon as it has the address", func(t *testing.T) {
 		taken.Close()
 		s.resync()
-		eventually(t, "the node listens", func() bool { return h.knock("192.0.2.66", "192.0.2.12") == nil })
+		wait.For(t, "the node listens", func() bool { return h.knock("192.0.2.66", "192.0.2.12") == nil })
 		if got := sessionOf(s, "three"); got.State == Waiting {
 			t.Errorf("the peer still waits: %+v", got)
 		}
@@ -149,7 +151,7 @@ protocol bgp node {
 			}
 			s.Set(peers, toAll("2001:db8:2::1/128"))
 			for i, router := range routers {
-				eventually(t, "the node has a session with "+peers[i].Name, func() bool { return sessionOf(s, peers[i].Name).State == Established })
+				wait.For(t, "the node has a session with "+peers[i].Name, func() bool { return sessionOf(s, peers[i].Name).State == Established })
 				has(t, router.route, "2001:db8:2::1/128", "via fe80::11 on "+peers[i].Name)
 			}
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/docs/page"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestRefusalsOfFRR(t *testing.T) {
@@ -74,7 +75,7 @@ router bgp 64513
 		"shutdown":   "closes the connection without a message",
 		"silent":     "accepts the connection but sends nothing",
 	} {
-		eventually(t, peer+" says "+why, func() bool { return strings.Contains(sessionOf(s, peer).LastError, why) })
+		wait.For(t, peer+" says "+why, func() bool { return strings.Contains(sessionOf(s, peer).LastError, why) })
 	}
 }
 
@@ -95,7 +96,7 @@ protocol bgp node2 { local 198.51.102.102 as 64513; neighbor 198.51.102.12 as 64
 			routerID: netip.MustParseAddr("192.0.2.11"),
 			offer:    []wire.ParameterCapabilityInterface{wire.NewCapMultiProtocol(wire.RF_IPv4_UC), wire.NewCapFourOctetASNumber(64512)},
 		}
-		eventually(t, "BIRD says "+why, func() bool { return strings.Contains(q.run(t.Context()), why) })
+		wait.For(t, "BIRD says "+why, func() bool { return strings.Contains(q.run(t.Context()), why) })
 	}
 }
 
@@ -112,7 +113,7 @@ func TestRefusalBecauseOfAnotherProgramsSession(t *testing.T) {
 	run(t, s)
 	s.Set(peers, toAll("203.0.113.2/32"))
 	for peer, why := range map[string]string{"bird": "no other program on the node", "frr": "already has a session with this address of the node"} {
-		eventually(t, peer+": "+why, func() bool { return strings.Contains(sessionOf(s, peer).LastError, why) })
+		wait.For(t, peer+": "+why, func() bool { return strings.Contains(sessionOf(s, peer).LastError, why) })
 	}
 }
 

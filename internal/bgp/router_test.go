@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func cache(t testing.TB) parts.Cache {
@@ -43,7 +44,7 @@ func newBIRD(h *host, protocols string) *bird {
 	conf := "log stderr all;\nrouter id 192.0.2.1;\nprotocol device { scan time 1; }\nprotocol direct { ipv4; ipv6; }\n" + protocols
 	check(h.T, os.WriteFile(filepath.Join(dir, "conf"), []byte(conf), 0o600))
 	b.stop = h.run(program.Command(dir, "-f", "-c", "conf", "-s", "ctl", "-P", "pid"))
-	eventually(h.T, "BIRD answers", func() bool { return b.ask("show status") != "" })
+	wait.For(h.T, "BIRD answers", func() bool { return b.ask("show status") != "" })
 	return b
 }
 
@@ -64,7 +65,7 @@ func (b *bird) route(prefix string) string {
 
 func (b *bird) holds(routes int) bool {
 	said := ""
-	eventually(b.t, "BIRD answers", func() bool { said = b.ask("show protocols all"); return said != "" })
+	wait.For(b.t, "BIRD answers", func() bool { said = b.ask("show protocols all"); return said != "" })
 	return strings.Contains(said, fmt.Sprintf(" %d imported", routes))
 }
 
@@ -96,7 +97,7 @@ func startFRR(h *host, conf string, kernel bool) *frr {
 	daemon := func(name, conf string, args ...string) {
 		check(h.T, os.WriteFile(filepath.Join(f.dir, name+".conf"), []byte(conf+"\n"), 0o600))
 		stops = append(stops, h.run(program.Command(f.dir, name, args...)))
-		eventually(h.T, name+" answers", func() bool { return f.askOf(name, "show version") != "" })
+		wait.For(h.T, name+" answers", func() bool { return f.askOf(name, "show version") != "" })
 	}
 	bgp, bfd, hasBFD := strings.Cut(conf, "\nbfd\n")
 	var zebra []string
@@ -140,6 +141,6 @@ func (f *frr) route(prefix string) string {
 
 func (f *frr) holds(routes int) bool {
 	said := ""
-	eventually(f.t, "FRR answers", func() bool { said = f.ask("show bgp neighbors"); return said != "" })
+	wait.For(f.t, "FRR answers", func() bool { said = f.ask("show bgp neighbors"); return said != "" })
 	return strings.Contains(said, fmt.Sprintf(" %d accepted prefixes", routes))
 }

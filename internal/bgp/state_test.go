@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/config"
 )
@@ -58,7 +59,7 @@ protocol bgp tor { local 192.0.2.1 as 64513; neighbor 192.0.2.11 as 64512; passi
 	if up.BFD == nil || up.BFD.State != bfd.Up {
 		t.Errorf("want BFD up: %+v", up.BFD)
 	}
-	eventually(t, "two prefixes are received", func() bool { return sessionOf(s, "tor").Received == 2 })
+	wait.For(t, "two prefixes are received", func() bool { return sessionOf(s, "tor").Received == 2 })
 
 	b.ask("disable tor \"maintenance of rack 7\"")
 	down := changes(t, s, "tor", func(got Session) bool { return got.State != Established })

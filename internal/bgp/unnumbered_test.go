@@ -15,6 +15,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/config"
 )
@@ -33,7 +34,7 @@ func onlyLinkLocal(t testing.TB, nl *netlink.Handle, name, wanted string) {
 	t.Helper()
 	l, err := nl.LinkByName(name)
 	check(t, err)
-	eventually(t, name+" is up", func() bool {
+	wait.For(t, name+" is up", func() bool {
 		l, err := nl.LinkByName(name)
 		return err == nil && l.Attrs().OperState == netlink.OperUp
 	})
@@ -107,9 +108,9 @@ func TestUnnumberedFRR(t *testing.T) {
 		t.Helper()
 		for _, prefix := range []string{"203.0.113.1/32", "2001:db8:2::1/128"} {
 			has(t, f.route, prefix, "64512", "fe80::11")
-			eventually(t, "the router's kernel sends "+prefix+" to the node", func() bool { return h.sendsTo(prefix) == "fe80::11" })
+			wait.For(t, "the router's kernel sends "+prefix+" to the node", func() bool { return h.sendsTo(prefix) == "fe80::11" })
 		}
-		eventually(t, "BFD is up, with "+router, func() bool {
+		wait.For(t, "BFD is up, with "+router, func() bool {
 			got := sessionOf(s, "tor")
 			return got.Address == netip.MustParseAddr(router+"%"+link) && got.BFD != nil && got.BFD.State == bfd.Up
 		})
@@ -122,7 +123,7 @@ func TestUnnumberedFRR(t *testing.T) {
 	check(t, err)
 	check(t, h.NL.LinkSetDown(there)) // which takes its addresses
 	check(t, h.NL.AddrAdd(there, nettest.Address(t, "fe80::2/64")))
-	eventually(t, "the node's kernel reports it", func() bool { // at most once a second
+	wait.For(t, "the node's kernel reports it", func() bool { // at most once a second
 		here, err := netlink.LinkByName(link)
 		return err == nil && here.Attrs().OperState != netlink.OperUp
 	})

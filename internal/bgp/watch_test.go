@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/config"
 )
@@ -56,7 +57,7 @@ protocol bgp tor { local 192.0.2.1 as 64513; neighbor 192.0.2.11 as 64512; passi
 	}
 	s.PathChanged(bfd.Change{Peer: want.Peer, State: bfd.Down, Diagnostic: bfd.DetectionTimeExpired})
 	hasNot(t, b.route, "203.0.113.1/32")
-	eventually(t, "the reason is reported", func() bool {
+	wait.For(t, "the reason is reported", func() bool {
 		return sessionOf(s, "tor").LastError == "BFD found the path to the router broken: control detection time expired"
 	})
 	has(t, b.route, "203.0.113.1/32")
@@ -89,7 +90,7 @@ protocol bgp tor { local 192.0.2.1 as 64513; neighbor 192.0.2.11 as 64512; passi
 		}
 		return updates, withdraws
 	}
-	eventually(t, "all routes are there", func() bool { u, _ := count(); return u == "1000" })
+	wait.For(t, "all routes are there", func() bool { u, _ := count(); return u == "1000" })
 
 	s.change(peers, prefixes(map[string][]Route{"10.1.0.7/32": {{Attributes: config.Attributes{MED: number(5)}}}}))
 	has(t, b.route, "10.1.0.7/32", "BGP.med: 5")

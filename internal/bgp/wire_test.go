@@ -1,9 +1,11 @@
 package bgp
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 )
 
@@ -116,7 +119,7 @@ func sessionOf(s *Speaker, peer string) Session {
 // speaker knows.
 func upSince(t *testing.T, s *Speaker, peer string) time.Time {
 	t.Helper()
-	eventually(t, "the session with "+peer+" is established", func() bool { return sessionOf(s, peer).State == Established })
+	wait.For(t, "the session with "+peer+" is established", func() bool { return sessionOf(s, peer).State == Established })
 	return sessionOf(s, peer).Since
 }
 
@@ -124,23 +127,18 @@ func number(n uint32) config.Optional { return config.Optional{Value: n, Set: tr
 
 func has(t *testing.T, route func(string) string, prefix string, wanted ...string) {
 	t.Helper()
-	last := ""
-	for deadline := time.Now().Add(testPatience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		last = route(prefix)
-		all := last != ""
-		for _, w := range wanted {
-			all = all && strings.Contains(last, w)
+	wait.Within(t, testPatience, func(context.Context) error {
+		got := route(prefix)
+		if got == "" || slices.ContainsFunc(wanted, func(w string) bool { return !strings.Contains(got, w) }) {
+			return fmt.Errorf("want %s with %q; the router has: %s", prefix, wanted, got)
 		}
-		if all {
-			return
-		}
-	}
-	t.Fatalf("waited %s for %s with %q; the router has: %s", testPatience, prefix, wanted, last)
+		return nil
+	})
 }
 
 func hasNot(t *testing.T, route func(string) string, prefix string) {
 	t.Helper()
-	eventually(t, "no route "+prefix, func() bool { return route(prefix) == "" })
+	wait.For(t, "no route "+prefix, func() bool { return route(prefix) == "" })
 }
 
 var (

@@ -15,6 +15,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/cli/web"
 	"heraldlb.io/herald/internal/kube/kubetest"
@@ -81,7 +82,7 @@ func TestPageReportsFirstThatItSeesNothing(t *testing.T) {
 			defer end()
 			api.Vanish() // closes all connections
 			api.Fault(func(r *http.Request) int { return c.fault(ctx, r) })
-			kubetest.Eventually(t, "the page notices it", func() bool { return strings.HasPrefix(verdictOf(f), c.want) })
+			wait.For(t, "the page notices it", func() bool { return strings.HasPrefix(verdictOf(f), c.want) })
 			pass(10 * time.Minute)
 			page := pageOf(t, f)
 			if strings.Contains(page, `"good"`) || strings.Contains(page, "NoLeader") || strings.Count(page, ": not known") != 1 {
@@ -90,7 +91,7 @@ func TestPageReportsFirstThatItSeesNothing(t *testing.T) {
 			end()
 			api.Fault(nil)
 			api.EditLease("herald-system", "herald-controller", func(l *coordinationv1.Lease) { l.Spec.RenewTime = &metav1.MicroTime{Time: noon.Add(10 * time.Minute)} })
-			kubetest.Eventually(t, "the page is as before", func() bool { return strings.Contains(pageOf(t, f), `"good"`) })
+			wait.For(t, "the page is as before", func() bool { return strings.Contains(pageOf(t, f), `"good"`) })
 			if page := pageOf(t, f); strings.Contains(page, "NoLeader") || strings.Contains(page, ": not known") {
 				t.Errorf("the page is\n%s", page)
 			}

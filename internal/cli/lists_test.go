@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestNamespaceSelectsWhatIsListed(t *testing.T) {
@@ -103,11 +103,11 @@ func TestWatchPrintsAListAgainWhenItChanges(t *testing.T) {
 	go func() {
 		done <- Run(ctx, Env{Args: []string{"heraldctl", "--server", api.URL(), "pools", "-w"}, In: strings.NewReader(""), Out: &out, Err: &out, Now: func() time.Time { return noon }})
 	}()
-	kubetest.Eventually(t, "the list is printed", func() bool { return strings.Contains(out.String(), "POOL") })
+	wait.For(t, "the list is printed", func() bool { return strings.Contains(out.String(), "POOL") })
 	added := &v1beta1.IPAddressPool{}
 	added.Name, added.Spec.Addresses = "added", []string{"203.0.113.0/24"}
 	api.Create("ipaddresspools", added)
-	kubetest.Eventually(t, "the list contains the new pool", func() bool { return strings.Contains(out.String(), "added") })
+	wait.For(t, "the list contains the new pool", func() bool { return strings.Contains(out.String(), "added") })
 	if text := out.String(); strings.Count(text, "POOL ") != 2 || !strings.Contains(text, "\n\n12:00:00\nPOOL") {
 		t.Errorf("printed\n%s", text)
 	}

@@ -22,6 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
 )
@@ -271,7 +272,7 @@ func TestBrowserArgumentsContainNoSecret(t *testing.T) {
 	})
 	url := serving(t, cluster(t), "--no-open=false")
 	var arguments []byte
-	kubetest.Eventually(t, "the browser is opened", func() (opened bool) {
+	wait.For(t, "the browser is opened", func() (opened bool) {
 		var err error
 		arguments, err = os.ReadFile(told)
 		return err == nil

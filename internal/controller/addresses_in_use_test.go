@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
 )
@@ -138,12 +139,12 @@ func TestHeraldYieldsToAnotherLoadBalancerThatServesEveryService(t *testing.T) {
 			w.service("shop")
 			w.shows("shop", "192.0.2.0 @lan True:AddressAssigned")
 			w.EditServiceStatus("web", "shop", showing(theirs...))
-			kubetest.Eventually(t, "the condition is about this", func() bool {
+			wait.For(t, "the condition is about this", func() bool {
 				c := service.Condition(w.Service("web", "shop"))
 				return c.Reason == "ServedByOther" || strings.Contains(c.Message, "192.0.2.77")
 			})
 			w.service("marker")
-			kubetest.Eventually(t, "the marker is served", func() bool { return strings.HasSuffix(w.shown("marker"), "True:AddressAssigned") })
+			wait.For(t, "the marker is served", func() bool { return strings.HasSuffix(w.shown("marker"), "True:AddressAssigned") })
 			if want := cmpIngress(&corev1.Service{Status: corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: theirs}}}); cmpIngress(w.Service("web", "shop")) != want {
 				t.Errorf("the status shows %s, want %s", cmpIngress(w.Service("web", "shop")), want)
 			}
@@ -180,7 +181,7 @@ func TestLoadBalancerWithTheSameRangeChangesAnAddressOnce(t *testing.T) {
 	replace()
 	yielded := func() {
 		t.Helper()
-		kubetest.Eventually(t, "Herald says who serves the Service", func() bool {
+		wait.For(t, "Herald says who serves the Service", func() bool {
 			c := service.Condition(w.Service("web", "shop"))
 			return c.Reason == string(service.ServedByOther) && strings.Contains(c.Message, "was written by "+kubetest.Somebody)
 		})
@@ -246,7 +247,7 @@ func TestUsedAddressesAreNotAssigned(t *testing.T) {
 	w.shows("c", "192.0.2.6 @lan True:AddressAssigned")
 	w.service("d")
 	w.shows("d", "False:PoolExhausted")
-	kubetest.Eventually(t, "the pool says who has the others", func() bool {
+	wait.For(t, "the pool says who has the others", func() bool {
 		for _, c := range w.poolConditions("lan")() {
 			if c.Type == "Available" {
 				return strings.Contains(c.Message, "192.0.2.0 (the network address of 192.0.2.0/29)") && strings.Contains(c.Message, "192.0.2.1 (Node n1)") &&
@@ -310,7 +311,7 @@ func TestTwoHeraldsAssignNoAddressTwice(t *testing.T) {
 		w.service("a"+name, classed("example.com/a"))
 		w.service("b"+name, classed("example.com/b"))
 	}
-	kubetest.Eventually(t, "each Service has an address of its own", func() bool {
+	wait.For(t, "each Service has an address of its own", func() bool {
 		seen := map[string]bool{}
 		for _, svc := range w.Services() {
 			seen[cmpIngress(svc)] = true

@@ -13,9 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube"
-	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
@@ -207,7 +207,7 @@ func (w *world) says(when, name, want string) {
 func (w *world) saysAbout(when, name, condition, want string) {
 	w.t.Helper()
 	got := ""
-	kubetest.Eventually(w.t, fmt.Sprintf("%s: Service %s is %q", when, name, want), func() bool {
+	wait.For(w.t, fmt.Sprintf("%s: Service %s is %q", when, name, want), func() bool {
 		got = "none"
 		if c := meta.FindStatusCondition(w.Service("web", name).Status.Conditions, condition); c != nil {
 			got = fmt.Sprint(c.Status, " ", c.Reason, " ", c.Message)
@@ -343,10 +343,10 @@ func TestAnnouncedConditionsAreWrittenSlowlyAndChangedStatusFirst(t *testing.T) 
 	}
 	w.announces("n1", all...)
 	w.start("")
-	kubetest.Eventually(t, "all Services have been written once", func() bool { return serviceWrites(w) >= n })
+	wait.For(t, "all Services have been written once", func() bool { return serviceWrites(w) >= n })
 	first := time.Now()
 	before := serviceWrites(w)
-	kubetest.Eventually(t, "all Services say who announces them", func() bool {
+	wait.For(t, "all Services say who announces them", func() bool {
 		return !slices.ContainsFunc(w.Services(), func(svc *corev1.Service) bool { return service.Announced(svc) == nil })
 	})
 	took, wrote := time.Since(first), serviceWrites(w)-before
@@ -396,7 +396,7 @@ func TestBGPPeerReportsProblemsOfSpeakers(t *testing.T) {
 		w.Create("speakers", s)
 	}
 	w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionFalse, "SecretNotFound")
-	kubetest.Eventually(t, "both nodes are named", func() bool {
+	wait.For(t, "both nodes are named", func() bool {
 		for _, c := range w.Conditions("bgppeers", "tor") {
 			if c.Message == "nodes n1, n2: Secret x not found in Herald's namespace: create it" {
 				return true
@@ -408,7 +408,7 @@ func TestBGPPeerReportsProblemsOfSpeakers(t *testing.T) {
 	w.EditSpeaker("n2", func(s *v1beta1.Speaker) {
 		s.Status.Sessions[0].Reason, s.Status.Sessions[0].LastError = "NodeValueInvalid", "spec.myASNFrom: node n2: the Node has no label asn: add it"
 	})
-	kubetest.Eventually(t, "both problems are reported", func() bool {
+	wait.For(t, "both problems are reported", func() bool {
 		for _, c := range w.Conditions("bgppeers", "tor") {
 			if c.Message == "spec.myASNFrom: node n2: the Node has no label asn: add it; node n1: Secret x not found in Herald's namespace: create it" {
 				return true

@@ -22,8 +22,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
-	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -84,7 +84,7 @@ func (w *world) documentConditions(kind, name string) func() []metav1.Condition 
 // keeps waits until the copy of the accepted documents matches the ConfigMap.
 func (w *world) keeps() {
 	w.t.Helper()
-	kubetest.Eventually(w.t, "the accepted documents are kept", func() bool {
+	wait.For(w.t, "the accepted documents are kept", func() bool {
 		kept := w.ConfigMap(home, configName+"-accepted")
 		return kept != nil && maps.Equal(kept.Data, w.ConfigMap(home, configName).Data)
 	})
@@ -108,7 +108,7 @@ func TestConfigMapConfigurationIsAppliedAndItsStatusWritten(t *testing.T) {
 	w.hasCondition("pool overlap", w.documentConditions("IPAddressPool", "overlap"), "Accepted", metav1.ConditionFalse, "Overlap")
 	w.hasCondition("advertisement", w.documentConditions("L2Advertisement", "l2"), "ResolvedRefs", metav1.ConditionTrue, "ResolvedRefs")
 	w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", "IPAddressPool overlap: spec.addresses[0]")
-	kubetest.Eventually(t, "addresses are counted", func() bool {
+	wait.For(t, "addresses are counted", func() bool {
 		return slices.ContainsFunc(w.status().Objects, func(o namedStatus) bool {
 			return o.Name == "lan" && o.Status.IPv4 != nil && *o.Status.IPv4 == v1beta1.AddressCounts{Total: "4", Assigned: 1, Available: "3"}
 		})
@@ -262,7 +262,7 @@ func TestChangeOfPoolsInUseIsNotARevertedWrite(t *testing.T) {
 // uses waits until a controller has read that these pools are in use.
 func (w *world) uses(c *Controller, pools string) {
 	w.t.Helper()
-	kubetest.Eventually(w.t, "the pools in use are "+pools, func() bool {
+	wait.For(w.t, "the pools in use are "+pools, func() bool {
 		kept := c.documents.source.Accepted()
 		return kept != nil && kept.Annotations[kube.AnnotationPoolsInUse] == pools
 	})
@@ -282,7 +282,7 @@ func TestConflictingDocumentLeavesAcceptedOnesInForce(t *testing.T) {
 	for _, documents := range [][]string{{wan, guest}, {edited, guest}} {
 		w.configure(documents...)
 		w.hasCondition("pool guest", w.documentConditions("IPAddressPool", "guest"), "Accepted", metav1.ConditionFalse, "Overlap")
-		kubetest.Eventually(t, "the document of wan that is in force is kept, and none of guest", func() bool {
+		wait.For(t, "the document of wan that is in force is kept, and none of guest", func() bool {
 			kept := w.ConfigMap(home, configName+"-accepted").Data["config.yaml"]
 			return strings.Contains(kept, wan) && !strings.Contains(kept, "guest") && !strings.Contains(kept, "198.51.100.9")
 		})
@@ -429,7 +429,7 @@ func TestObjectBeyondLimitsOfAPIServerIsAcceptedWithWarning(t *testing.T) {
 	w := newConfigMapWorld(t)
 	w.configure(document("IPAddressPool lan {addresses: [" + strings.Repeat("192.0.2.0/24, ", 1025) + "]}"))
 	w.start("")
-	kubetest.Eventually(t, "the pool is accepted with a warning", func() bool {
+	wait.For(t, "the pool is accepted with a warning", func() bool {
 		c := meta.FindStatusCondition(w.documentConditions("IPAddressPool", "lan")(), "Accepted")
 		return c != nil && c.Status == metav1.ConditionTrue && strings.Contains(c.Message, "spec.addresses: has 1025 entries")
 	})

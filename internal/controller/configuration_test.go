@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
@@ -76,7 +77,7 @@ func TestEditThatOverlapsAnotherPoolIsRejected(t *testing.T) {
 	w.hasCondition("pool prod", w.poolConditions("prod"), "Accepted", metav1.ConditionTrue, "Accepted")
 	for _, slip := range []string{"192.0.2.0/24", "192.0.2.0-192.0.2.200"} {
 		w.EditPool("office", func(p *v1beta1.IPAddressPool) { p.Spec.Addresses = []string{slip} })
-		kubetest.Eventually(t, "the edit is rejected", func() bool {
+		wait.For(t, "the edit is rejected", func() bool {
 			c := meta.FindStatusCondition(w.Pool("office").Status.Conditions, "Accepted")
 			return c != nil && c.Reason == "Overlap" && strings.HasPrefix(c.Message, "spec.addresses[0]: "+slip+" overlaps with accepted pools, which keep these addresses (prod)")
 		})
@@ -192,14 +193,14 @@ func TestPoolSelectsNamespaces(t *testing.T) {
 		w.EditNamespace("web", func(ns *corev1.Namespace) { ns.Labels = map[string]string{"tier": tier} })
 	}
 	relabel("lead")
-	kubetest.Eventually(t, "the pool no longer serves the namespace", func() bool {
+	wait.For(t, "the pool no longer serves the namespace", func() bool {
 		w.service("b")
 		defer w.Delete("services", "web", "b")
-		kubetest.Eventually(t, "b has a condition", func() bool { return w.shown("b") != "" })
+		wait.For(t, "b has a condition", func() bool { return w.shown("b") != "" })
 		return strings.HasPrefix(w.shown("b"), "False:")
 	})
 	w.service("c")
-	kubetest.Eventually(t, "c waits", func() bool { return strings.HasPrefix(w.shown("c"), "False:") })
+	wait.For(t, "c waits", func() bool { return strings.HasPrefix(w.shown("c"), "False:") })
 	if got, want := w.shown("a"), "192.0.2.0 @gold True:AddressAssigned"; got != want {
 		t.Errorf("a shows %q, want %q: labels take nothing away", got, want)
 	}
@@ -222,7 +223,7 @@ func TestNothingIsAssignedBeforeCachesAreRead(t *testing.T) {
 				return 0
 			})
 			c, stop := w.launch(time.Millisecond, "")
-			kubetest.Eventually(t, "all else has been read", func() bool {
+			wait.For(t, "all else has been read", func() bool {
 				err := c.Ready()
 				return asked.Load() > 0 && err != nil && !strings.Contains(err.Error(), "\n")
 			})
@@ -292,9 +293,9 @@ func TestRenumberMovesServicesToNewAddresses(t *testing.T) {
 	advised := func() bool {
 		return strings.Contains(meta.FindStatusCondition(w.Pool("lan").Status.Conditions, conditionAvailable).Message, advice)
 	}
-	kubetest.Eventually(t, "the pool says how to move its Services", advised)
+	wait.For(t, "the pool says how to move its Services", advised)
 	w.EditPoolStatus("lan", func(p *v1beta1.IPAddressPool) { p.Annotations = map[string]string{config.AnnotationRenumber: "true"} })
 	w.shows("a", "198.51.100.1 @lan True:AddressAssigned")
-	kubetest.Eventually(t, "the pool no longer says so", func() bool { return !advised() })
+	wait.For(t, "the pool no longer says so", func() bool { return !advised() })
 	w.hasEvent("a", corev1.EventTypeNormal, "AddressReleased", "192.0.2.0 is replaced by 198.51.100.1")
 }

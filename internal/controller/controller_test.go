@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -243,7 +243,7 @@ func TestAddressOfTerminatingServiceIsFreeOnlyAfterStatusIsRemoved(t *testing.T)
 		return 0
 	})
 	w.Delete("services", "web", "a")
-	kubetest.Eventually(t, "a's cleaning is tried", func() bool {
+	wait.For(t, "a's cleaning is tried", func() bool {
 		return strings.Count(strings.Join(w.Writes(), "\n"), "PATCH services/status web/a") > 2
 	})
 	if got, want := w.shown("b"), "False:PoolExhausted"; got != want {
@@ -264,9 +264,9 @@ func TestRecreatedServiceIsNew(t *testing.T) {
 		w.Delete("services", "web", "a")
 		w.service("a")
 	}
-	kubetest.Eventually(t, "a has an address", func() bool { return strings.HasSuffix(w.shown("a"), "True:AddressAssigned") })
+	wait.For(t, "a has an address", func() bool { return strings.HasSuffix(w.shown("a"), "True:AddressAssigned") })
 	w.service("b")
-	kubetest.Eventually(t, "b has the other", func() bool { return strings.HasSuffix(w.shown("b"), "True:AddressAssigned") })
+	wait.For(t, "b has the other", func() bool { return strings.HasSuffix(w.shown("b"), "True:AddressAssigned") })
 	w.noAddressTwice()
 }
 

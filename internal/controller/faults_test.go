@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
@@ -40,7 +41,7 @@ func TestConflictOnEverySecondWriteLosesNoAddress(t *testing.T) {
 	// Which Service gets which address depends on the order of their events.
 	for i := range n {
 		name := fmt.Sprintf("s%03d", i)
-		kubetest.Eventually(t, name+" has an address of each family", func() bool {
+		wait.For(t, name+" has an address of each family", func() bool {
 			svc := w.Service("web", name)
 			return svc != nil && len(svc.Status.LoadBalancer.Ingress) == 2 && strings.HasSuffix(w.shown(name), " @lan True:AddressAssigned")
 		})
@@ -146,7 +147,7 @@ func TestForbiddenNamespaceDelaysNoOther(t *testing.T) {
 		w.service(fmt.Sprintf("closed%02d", i), func(svc *corev1.Service) { svc.Namespace = "closed" })
 		w.service(fmt.Sprintf("open%02d", i))
 	}
-	kubetest.Eventually(t, "the open namespace is served", func() bool {
+	wait.For(t, "the open namespace is served", func() bool {
 		for i := range 30 {
 			if !strings.HasSuffix(w.shown(fmt.Sprintf("open%02d", i)), "True:AddressAssigned") {
 				return false
@@ -156,7 +157,7 @@ func TestForbiddenNamespaceDelaysNoOther(t *testing.T) {
 	})
 	w.hasEvent("closed00", corev1.EventTypeWarning, eventWriteRefused, "the API server refuses what Herald writes")
 	w.Fault(nil)
-	kubetest.Eventually(t, "the other namespace is served too", w.settled)
+	wait.For(t, "the other namespace is served too", w.settled)
 	w.noAddressTwice()
 }
 
@@ -179,9 +180,9 @@ func TestDeletedServiceLeavesNoFailureBehind(t *testing.T) {
 		}
 		return len(c.queue.failures)
 	}
-	kubetest.Eventually(t, "a write has failed", func() bool { return failures() == 1 })
+	wait.For(t, "a write has failed", func() bool { return failures() == 1 })
 	w.Delete("services", "web", "shop")
-	kubetest.Eventually(t, "its failures are forgotten", func() bool { return failures() == 0 })
+	wait.For(t, "its failures are forgotten", func() bool { return failures() == 0 })
 }
 
 func TestOverwrittenStatusIsRestored(t *testing.T) {
@@ -241,10 +242,10 @@ func TestServiceWithRevertedAnnotationsStaysServed(t *testing.T) {
 	w.hasEvent("a", corev1.EventTypeWarning, eventWriteUndone, "keeps changing the annotation heraldlb.io/allocated-addresses")
 	for range 2 { // the delay doubles
 		before := w.serviceWrites("a")
-		kubetest.Eventually(t, "it is written again", func() bool { return w.serviceWrites("a") > before })
+		wait.For(t, "it is written again", func() bool { return w.serviceWrites("a") > before })
 	}
 	w.EditService("web", "a", func(svc *corev1.Service) { svc.Annotations[service.AnnotationAddresses] = "192.0.2.7" })
-	kubetest.Eventually(t, "it has the address that it asks for", func() bool { return cmpIngress(w.Service("web", "a")) == "192.0.2.7" })
+	wait.For(t, "it has the address that it asks for", func() bool { return cmpIngress(w.Service("web", "a")) == "192.0.2.7" })
 	if withdrawn.Load() {
 		t.Error("speakers would have withdrawn the address meanwhile")
 	}
@@ -311,7 +312,7 @@ func TestNewLeaderReadsCurrentPools(t *testing.T) {
 	stopLeader()
 	writes, before := w.serviceWrites("shop"), asked.Load()
 	running.Go(func() { _ = standby.Run(ctx, context.WithoutCancel(ctx)) })
-	kubetest.Eventually(t, "the standby tries to read the pools", func() bool { return asked.Load() > before+2 })
+	wait.For(t, "the standby tries to read the pools", func() bool { return asked.Load() > before+2 })
 	w.Fault(nil)
 	w.service("next")
 	w.shows("next", "192.0.2.0 @lan True:AddressAssigned")

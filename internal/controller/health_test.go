@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/watchdog"
 )
 
@@ -28,7 +28,7 @@ func TestHangingControllerIsNotHealthy(t *testing.T) {
 // If a controller is stopped while it becomes the leader, its caches have stopped too.
 func TestStoppedControllerReturnsNoError(t *testing.T) {
 	c, stop := newWorld(t).launch(time.Millisecond, "")
-	kubetest.Eventually(t, "the controller has read everything", func() bool { return c.Ready() == nil })
+	wait.For(t, "the controller has read everything", func() bool { return c.Ready() == nil })
 	stop()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

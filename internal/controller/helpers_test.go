@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
@@ -52,7 +53,7 @@ func worldOf(t *testing.T, api *kubetest.API) *world {
 func (w *world) start(class string) (stop func()) {
 	w.t.Helper()
 	c, stop := w.launch(20*time.Millisecond, class)
-	kubetest.Eventually(w.t, "the controller has read everything", func() bool { return c.Ready() == nil })
+	wait.For(w.t, "the controller has read everything", func() bool { return c.Ready() == nil })
 	return stop
 }
 
@@ -172,7 +173,7 @@ func (w *world) shows(name, want string) {
 			w.t.Logf("%s shows %q", name, got)
 		}
 	}()
-	kubetest.Eventually(w.t, fmt.Sprintf("Service %s shows %q", name, want), func() bool {
+	wait.For(w.t, fmt.Sprintf("Service %s shows %q", name, want), func() bool {
 		got = w.shown(name)
 		return got == want
 	})
@@ -181,7 +182,7 @@ func (w *world) shows(name, want string) {
 // hasCondition waits until an object has this condition.
 func (w *world) hasCondition(what string, conditions func() []metav1.Condition, kind string, status metav1.ConditionStatus, reason string) {
 	w.t.Helper()
-	kubetest.Eventually(w.t, fmt.Sprintf("%s is %s=%s for %s", what, kind, status, reason), func() bool {
+	wait.For(w.t, fmt.Sprintf("%s is %s=%s for %s", what, kind, status, reason), func() bool {
 		c := meta.FindStatusCondition(conditions(), kind)
 		return c != nil && c.Status == status && c.Reason == reason
 	})
@@ -201,7 +202,7 @@ func (w *world) hasCounts(pool, ipv4, ipv6 string) {
 		return fmt.Sprint(c.Total, " ", c.Assigned, " ", c.Available, " ", c.Outside)
 	}
 	want := ipv4 + ", " + ipv6
-	kubetest.Eventually(w.t, fmt.Sprintf("pool %s counts %s", pool, want), func() bool {
+	wait.For(w.t, fmt.Sprintf("pool %s counts %s", pool, want), func() bool {
 		s := w.Pool(pool).Status
 		return spell(s.IPv4)+", "+spell(s.IPv6) == want
 	})
@@ -210,7 +211,7 @@ func (w *world) hasCounts(pool, ipv4, ipv6 string) {
 // hasEvent waits for an event with this reason and this part of its note.
 func (w *world) hasEvent(name, kind, reason, part string) {
 	w.t.Helper()
-	kubetest.Eventually(w.t, fmt.Sprintf("event %s about %s contains %q", reason, name, part), func() bool {
+	wait.For(w.t, fmt.Sprintf("event %s about %s contains %q", reason, name, part), func() bool {
 		for _, e := range w.Events(name) {
 			if e.Type == kind && e.Reason == reason && strings.Contains(e.Note, part) {
 				return true

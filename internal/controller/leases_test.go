@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
-	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
@@ -278,7 +278,7 @@ func TestLeasesSurviveTheControllerAndTheirStatus(t *testing.T) {
 	var listed v1beta1.PoolLease
 	lists := func(address string) {
 		t.Helper()
-		kubetest.Eventually(t, "the pool lists a lease with the address "+address, func() bool {
+		wait.For(t, "the pool lists a lease with the address "+address, func() bool {
 			all := w.Pool("lan").Status.Leases
 			if len(all) != 1 || listed.MAC != "" && all[0].MAC != listed.MAC {
 				return false

@@ -14,8 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/ipam"
-	"heraldlb.io/herald/internal/kube/kubetest"
 	registry "heraldlb.io/herald/internal/metrics"
 )
 
@@ -37,7 +37,7 @@ func (w *world) series(when, want string, names ...string) {
 			w.t.Logf("the series are:\n%s", got)
 		}
 	}()
-	kubetest.Eventually(w.t, when+" the series are:\n"+want, func() bool {
+	wait.For(w.t, when+" the series are:\n"+want, func() bool {
 		var lines []string
 		for line := range strings.SplitSeq(scrape(w.t, w.registry), "\n") {
 			if name, _, _ := strings.Cut(strings.ReplaceAll(line, "{", " "), " "); slices.Contains(names, name) {

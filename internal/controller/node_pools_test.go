@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/cluster"
-	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -140,7 +140,7 @@ func TestServiceOfServiceLBGetsTheAddressesOfNodes(t *testing.T) {
 	w.start("")
 	w.shows("traefik", onBothNodes)
 	w.EditService("web", "traefik", onPort(22))
-	kubetest.Eventually(t, "the Service has no address", func() bool {
+	wait.For(t, "the Service has no address", func() bool {
 		return len(w.Service("web", "traefik").Status.LoadBalancer.Ingress) == 0
 	})
 }
@@ -225,7 +225,7 @@ func TestStandbyRemovesADeadNodeWithoutALeader(t *testing.T) {
 			s.Status.Gossip.Majority, s.Status.Unreachable = true, []v1beta1.UnreachableNode{{Node: "n3"}}
 		})
 	}
-	kubetest.Eventually(t, "n3 has left the status", func() bool {
+	wait.For(t, "n3 has left the status", func() bool {
 		return shownBy(w.Service("web", "shop")) == "192.0.2.11 and 192.0.2.12"
 	})
 

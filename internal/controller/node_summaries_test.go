@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestEachNodeHasSummary(t *testing.T) {
@@ -18,7 +18,7 @@ func TestEachNodeHasSummary(t *testing.T) {
 	w.node("n2")
 	says := func(when, node string, what func(*v1beta1.NodeSummary) bool) {
 		t.Helper()
-		kubetest.Eventually(t, when, func() bool {
+		wait.For(t, when, func() bool {
 			s := w.NodeSummary(node)
 			return s != nil && what(s)
 		})
@@ -60,7 +60,7 @@ func TestRevertedSummaryIsRewrittenWithIncreasingDelays(t *testing.T) {
 	w := newWorld(t)
 	w.node("n1")
 	w.start("")
-	kubetest.Eventually(t, "the Node has a summary", func() bool { return w.NodeSummary("n1") != nil })
+	wait.For(t, "the Node has a summary", func() bool { return w.NodeSummary("n1") != nil })
 	rival, undone := w.Client(), 0
 	for end := time.Now().Add(time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		if s := w.NodeSummary("n1"); !s.Unschedulable {

@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // Another program assigns the addresses. The counts of pool lan show what Herald would assign.
@@ -33,7 +33,7 @@ func TestObserveWritesNoService(t *testing.T) {
 	w.Delete("services", "web", "old")
 	w.hasCounts("lan", "4 2 2 0", "none")
 	w.pool("six", "2001:db8::/64")
-	kubetest.Eventually(t, "the new pool has a status", func() bool { return len(w.poolConditions("six")()) > 0 })
+	wait.For(t, "the new pool has a status", func() bool { return len(w.poolConditions("six")()) > 0 })
 
 	for _, write := range w.Writes() {
 		if strings.Contains(write, "services/") {

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -70,7 +70,7 @@ func TestServicesOfEachPredecessorAreTakenOver(t *testing.T) {
 	afterEach(t, "192.0.2.100", func(t *testing.T, w *world) {
 		w.shows("shop", "192.0.2.100 @lan True:AddressAssigned")
 		w.Delete("services", "web", "shop")
-		kubetest.Eventually(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
+		wait.For(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
 	})
 }
 

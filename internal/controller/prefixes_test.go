@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
-	"heraldlb.io/herald/internal/kube/kubetest"
 )
 
 // reports lets the speaker of a node report these IPv6 subnets. "-" after one means that it is deprecated.
@@ -54,7 +54,7 @@ func TestServicesFollowThePrefixOfTheNodes(t *testing.T) {
 	w.EditService("web", "changed", wants(corev1.IPFamilyPolicySingleStack, v4))
 	w.shows("changed", "192.0.2.101 @home True:AddressAssigned")
 	w.Delete("services", "web", "changed")
-	kubetest.Eventually(t, "the pool names its prefix", func() bool {
+	wait.For(t, "the pool names its prefix", func() bool {
 		for _, c := range w.poolConditions("home")() {
 			if c.Type == conditionAvailable {
 				return strings.Contains(c.Message, "the prefix of its host parts is 2001:db8:2::/64, and 2 addresses with an earlier prefix stay")

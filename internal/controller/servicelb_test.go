@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -58,7 +58,7 @@ func TestServicesOfServiceLBAreTakenOverWhenItIsDisabled(t *testing.T) {
 	w.hasEvent("shop", corev1.EventTypeNormal, eventAddressReleased, "192.0.2.11 is replaced by 192.0.2.101")
 
 	w.Delete("services", "web", "shop")
-	kubetest.Eventually(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
+	wait.For(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
 }
 
 // Until then, kube-proxy serves them at the nodes' addresses.
@@ -73,7 +73,7 @@ func TestServicesOfServiceLBKeepTheirAddressesUntilAPoolHasOne(t *testing.T) {
 	w.servedByServiceLB("next")
 	w.shows("next", nodesAddresses+" False:PoolExhausted")
 	w.Delete("services", "web", "next")
-	kubetest.Eventually(t, "the Service is gone", func() bool { return w.Service("web", "next") == nil })
+	wait.For(t, "the Service is gone", func() bool { return w.Service("web", "next") == nil })
 }
 
 func TestServiceThatServiceLBLeftUndeletedIsDeleted(t *testing.T) {
@@ -82,7 +82,7 @@ func TestServiceThatServiceLBLeftUndeletedIsDeleted(t *testing.T) {
 	w.servedByServiceLB("shop")
 	w.Delete("services", "web", "shop")
 	w.start("")
-	kubetest.Eventually(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
+	wait.For(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
 }
 
 // While ServiceLB runs, its finalizer is its own.

@@ -12,9 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
-	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
@@ -41,9 +41,9 @@ func TestServiceGetsAnotherAddressWhenAHostHadItsFirstOne(t *testing.T) {
 	w.service("next")
 	w.shows("next", "False:PoolExhausted") // it does not get that address either
 	named := func() bool { return slices.Equal(w.Pool("lan").Status.UsedByHosts, []string{"192.0.2.1"}) }
-	kubetest.Eventually(t, "the pool names the host, which heraldctl status reports", named)
+	wait.For(t, "the pool names the host, which heraldctl status reports", named)
 	w.EditPool("lan", func(p *v1beta1.IPAddressPool) { p.Spec.Exclude = []string{"192.0.2.1"} }) // as heraldctl status says
-	kubetest.Eventually(t, "the pool no longer names it", func() bool { return !named() })
+	wait.For(t, "the pool no longer names it", func() bool { return !named() })
 }
 
 func TestPoolListsHostsThatItsConditionHasNoRoomFor(t *testing.T) {

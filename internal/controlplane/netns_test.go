@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // TestMain runs the tests on a control plane node of their own.
@@ -111,17 +113,15 @@ func connect(host on, to netip.Addr) (c net.Conn, server string, err error) {
 func (n *network) serves(story, want string, host on) {
 	n.Helper()
 	for _, a := range virtual {
-		for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+		wait.Within(n, patience, func(context.Context) error {
 			c, server, err := connect(host, a)
 			if err == nil {
 				c.Close()
 			}
-			if server == want {
-				break
+			if server != want {
+				return fmt.Errorf("%s: connections to %s are served by %q, want %q: %v", story, a, server, want, err)
 			}
-			if time.Now().After(deadline) {
-				n.Fatalf("%s: connections to %s are served by %q, want %q: %v", story, a, server, want, err)
-			}
-		}
+			return nil
+		})
 	}
 }

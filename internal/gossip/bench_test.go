@@ -176,22 +176,9 @@ func BenchmarkFalseAlarms(b *testing.B) {
 
 func (m *member) waitForEpoch(tb testing.TB, addrs []netip.Addr, epoch uint64) {
 	tb.Helper()
-	deadline := time.Now().Add(patience)
-	for {
-		n := 0
-		for _, c := range m.claims.all() {
-			if c.Epoch == epoch {
-				n++
-			}
-		}
-		if n == len(addrs) {
-			return
-		}
-		if time.Now().After(deadline) {
-			tb.Fatalf("%s has %d of %d claims", m.peer.Node, n, len(addrs))
-		}
-		time.Sleep(time.Millisecond)
-	}
+	until(tb, m, "it has all claims", func([]Member) bool {
+		return len(slices.DeleteFunc(m.claims.all(), func(c Claim) bool { return c.Epoch != epoch })) == len(addrs)
+	})
 }
 
 // This measures the CPU usage of idle members.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestDifferentDigestsLeadToExchanges(t *testing.T) {
@@ -61,14 +63,7 @@ func TestMissedClaimsArriveSoon(t *testing.T) {
 	ms[0].claims.merge(claimOf(vip, "n1", 7))
 	start := time.Now()
 	for _, m := range ms[1:] {
-		deadline := time.After(patience)
-		for held(m.claims) != vip.String()+":n1@7 " {
-			select {
-			case <-m.Changed():
-			case <-deadline:
-				t.Fatalf("%s holds %q", m.peer.Node, held(m.claims))
-			}
-		}
+		until(t, m, "it has the claim", func([]Member) bool { return held(m.claims) == vip.String()+":n1@7 " })
 		if got := m.TakeClaims(); len(got) != 1 || got[0] != claimOf(vip, "n1", 7) {
 			t.Errorf("%s: TakeClaims returns %v", m.peer.Node, got)
 		}
@@ -89,14 +84,9 @@ func TestClaimsAreMergedAfterAPartition(t *testing.T) {
 	ms[1].Claim([]Claim{claimOf(vip, "n2", 3), claimOf(other, "n2", 5)})
 	n.heal()
 	for _, m := range ms {
-		deadline := time.After(patience)
-		for held(m.claims) != other.String()+":n1@5 "+vip.String()+":n2@3 " {
-			select {
-			case <-m.Changed():
-			case <-deadline:
-				t.Fatalf("%s holds %q", m.peer.Node, held(m.claims))
-			}
-		}
+		until(t, m, "it has the highest claims", func([]Member) bool {
+			return held(m.claims) == other.String()+":n1@5 "+vip.String()+":n2@3 "
+		})
 	}
 }
 
@@ -113,9 +103,5 @@ func TestPacketsWithOtherLabelsAreCounted(t *testing.T) {
 		}
 	}
 	counted := func() float64 { return testutil.ToFloat64(m.metrics.rejected.WithLabelValues("label")) }
-	for deadline := time.Now().Add(patience); counted() < 4; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%v of 4 were counted", counted())
-		}
-	}
+	wait.For(t, "four packets are counted", func() bool { return counted() >= 4 })
 }

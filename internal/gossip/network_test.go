@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/probe"
 )
 
@@ -96,11 +97,7 @@ func (n *testNetwork) startAt(node string, bind netip.AddrPort, change func(*Con
 		link.killed.Store(true)
 		link.Shutdown()
 	}
-	for deadline := time.Now().Add(patience); r.ml.Load() == nil; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			n.t.Fatalf("%s does not listen: %v", node, r.Ready())
-		}
-	}
+	wait.For(n.t, node+" listens", func() bool { return r.ml.Load() != nil })
 	m.peer = Peer{Node: node, Addr: netip.AddrPortFrom(addr, r.ml.Load().LocalNode().Port)}
 	return m
 }
@@ -175,27 +172,13 @@ func names(m *member) string {
 func sees(t testing.TB, m *member, want string) time.Duration {
 	t.Helper()
 	start := time.Now()
-	deadline := time.After(patience)
-	for names(m) != want {
-		select {
-		case <-m.Changed():
-		case <-deadline:
-			t.Fatalf("%s sees %q after %v, want %q; %v", m.peer.Node, names(m), patience, want, m.Ready())
-		}
-	}
+	until(t, m, "it sees "+want, func([]Member) bool { return names(m) == want })
 	return time.Since(start)
 }
 
 func ready(t testing.TB, m *member) {
 	t.Helper()
-	deadline := time.After(patience)
-	for m.Ready() != nil {
-		select {
-		case <-m.Changed():
-		case <-deadline:
-			t.Fatalf("%s is not ready: %v", m.peer.Node, m.Ready())
-		}
-	}
+	until(t, m, "it is ready", func([]Member) bool { return m.Ready() == nil })
 }
 
 func (n *testNetwork) three() []*member {
@@ -228,7 +211,7 @@ func reportInterfaces(t testing.TB, ms []*member) {
 	}
 }
 
-// until waits until cond is true for the members that m sees.
+// until waits until cond is true for the members that m sees. It does not poll, so it fails if Changed misses a change.
 func until(t testing.TB, m *member, what string, cond func([]Member) bool) {
 	t.Helper()
 	deadline := time.After(patience)
@@ -236,7 +219,7 @@ func until(t testing.TB, m *member, what string, cond func([]Member) bool) {
 		select {
 		case <-m.Changed():
 		case <-deadline:
-			t.Fatalf("%s: %s sees %+v", what, m.peer.Node, m.Members())
+			t.Fatalf("%s: %s sees %+v; Ready returns %v", what, m.peer.Node, m.Members(), m.Ready())
 		}
 	}
 }

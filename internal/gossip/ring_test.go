@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -228,7 +229,7 @@ func (b beginning) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) 
 
 // Peers contact a member that returns as soon as its port is open.
 func TestMemberIsContactedOnlyWhenItIsOne(t *testing.T) {
-	const wait = 100 * time.Millisecond
+	const silence = 100 * time.Millisecond
 	var calls atomic.Int32
 	m := newNetwork(t).start("n1", func(c *Config) {
 		wrapped := c.transport
@@ -240,7 +241,7 @@ func TestMemberIsContactedOnlyWhenItIsOne(t *testing.T) {
 					return
 				}
 				defer conn.Close()
-				_ = conn.SetReadDeadline(time.Now().Add(wait))
+				_ = conn.SetReadDeadline(time.Now().Add(silence))
 				_, err = conn.Write([]byte("this ends the connection"))
 				if _, ended := conn.Read(make([]byte, 1)); err != nil || !errors.Is(ended, os.ErrDeadlineExceeded) {
 					t.Errorf("memberlist has ended a connection: %v, %v", err, ended)
@@ -400,11 +401,7 @@ func TestRecheckToleratesFailedConnections(t *testing.T) {
 		defer ms[0].mu.Unlock()
 		return ms[0].joiner.rounds > ms[0].joiner.readyRound // the first round is over
 	}
-	for start := time.Now(); !failed(); time.Sleep(time.Millisecond) {
-		if time.Since(start) > 5*time.Second {
-			t.Fatal("it contacts no peers")
-		}
-	}
+	wait.AtMost(t, 5*time.Second, "it contacts its peers", failed)
 	if ms[0].Ready() == nil {
 		t.Error("it is ready without its peers after one round")
 	}
@@ -457,14 +454,9 @@ func TestHealthReachesAllMembers(t *testing.T) {
 	reaches := func(want Health) {
 		t.Helper()
 		for _, m := range ms {
-			deadline := time.After(patience)
-			for !slices.ContainsFunc(m.Members(), func(x Member) bool { return x.Node == "n1" && x.Health.Equal(want) }) {
-				select {
-				case <-m.Changed():
-				case <-deadline:
-					t.Fatalf("%s sees %+v", m.peer.Node, m.Members())
-				}
-			}
+			until(t, m, "it knows the health of n1", func(all []Member) bool {
+				return slices.ContainsFunc(all, func(x Member) bool { return x.Node == "n1" && x.Health.Equal(want) })
+			})
 		}
 	}
 	ms[0].SetHealth(h)
@@ -507,17 +499,10 @@ var eth0 = []Interface{{Name: "eth0", MAC: network.MAC{2, 0, 0, 0, 1, 0x13}, ARP
 func TestRestartingMemberIsAwayUntilItReportsInterfaces(t *testing.T) {
 	n := newNetwork(t)
 	ms := n.three()
-	until := func(what string, cond func(*member) bool) {
+	others := func(what string, cond func(*member) bool) {
 		t.Helper()
 		for _, m := range ms[:2] {
-			deadline := time.After(patience)
-			for !cond(m) {
-				select {
-				case <-m.Changed():
-				case <-deadline:
-					t.Fatalf("%s: %s sees %+v", what, m.peer.Node, m.Members())
-				}
-			}
+			until(t, m, what, func([]Member) bool { return cond(m) })
 		}
 	}
 	sees3 := func(away bool, h Health) func(*member) bool {
@@ -535,20 +520,20 @@ func TestRestartingMemberIsAwayUntilItReportsInterfaces(t *testing.T) {
 
 	offer := Health{Interfaces: eth0}
 	ms[2].SetHealth(offer)
-	until("it reports an interface", sees3(false, offer))
+	others("it reports an interface", sees3(false, offer))
 	ms[2].SetHealth(Health{Restarting: true, Interfaces: eth0})
-	until("it reports that it restarts", sees3(true, offer))
+	others("it reports that it restarts", sees3(true, offer))
 	ms[2].leave()
-	until("it left", dead)
-	until("it left, and is away", sees3(true, offer))
+	others("it left", dead)
+	others("it left, and is away", sees3(true, offer))
 
 	back := n.start("n3", nil)
 	back.Want([]Peer{ms[0].peer, ms[1].peer, back.peer})
 	ready(t, back)
-	until("it is back", alive)
-	until("it has returned without interfaces", sees3(true, offer))
+	others("it is back", alive)
+	others("it has returned without interfaces", sees3(true, offer))
 	back.SetHealth(offer)
-	until("it reports an interface again", sees3(false, offer))
+	others("it reports an interface again", sees3(false, offer))
 }
 
 func TestRunWaitsForTheKey(t *testing.T) {

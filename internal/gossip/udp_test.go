@@ -54,14 +54,9 @@ func TestBlockedUDPIsReported(t *testing.T) {
 			return tcpOnly{was(t, port)}
 		}
 	})
-	deadline := time.After(time.Minute)
-	for !slices.Equal(ms[0].UDPBlocked(), []string{"n01", "n02"}) {
-		select {
-		case <-ms[0].Changed():
-		case <-deadline:
-			t.Fatalf("UDPBlocked returns %q, and Members %q", ms[0].UDPBlocked(), names(ms[0]))
-		}
-	}
+	until(t, ms[0], "it reports both others", func([]Member) bool {
+		return slices.Equal(ms[0].UDPBlocked(), []string{"n01", "n02"})
+	})
 	if got := testutil.ToFloat64(ms[0].metrics.udpBlocked); got != 2 {
 		t.Errorf("the metric is %v, want 2", got)
 	}

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/kubetest"
@@ -180,7 +181,7 @@ func TestNewProcessUsesAcceptedDocumentsIfNewestAreInvalid(t *testing.T) {
 				return
 			}
 			api.EditConfigMap(configKey.Namespace, configKey.Name, func(cm *corev1.ConfigMap) { cm.Data, cm.BinaryData = nil, nil })
-			kubetest.Eventually(t, "the corrected ConfigMap is in force", func() bool {
+			wait.For(t, "the corrected ConfigMap is in force", func() bool {
 				return len(s.State().Problems) == 0 && len(s.Resources().Pools) == 0
 			})
 		})
@@ -200,7 +201,7 @@ func TestDocumentsWithoutPoolInUseAreRejected(t *testing.T) {
 		t.Errorf("problems %v, resources %+v", state.Problems, s.Resources())
 	}
 	api.EditConfigMap(configKey.Namespace, kept.Name, func(cm *corev1.ConfigMap) { cm.Annotations[kube.AnnotationPoolsInUse] = "" })
-	kubetest.Eventually(t, "the empty ConfigMap is accepted when no pool is in use", func() bool {
+	wait.For(t, "the empty ConfigMap is accepted when no pool is in use", func() bool {
 		return len(s.State().Problems) == 0 && len(s.Resources().Pools) == 0
 	})
 }

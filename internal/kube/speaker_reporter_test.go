@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/kubetest"
 )
@@ -112,13 +113,13 @@ func TestAttemptsAreReportedBesideAnnouncements(t *testing.T) {
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(announced(0, 3))
 	r.SetAttempts(attempts(1200))
-	kubetest.Eventually(t, "all attempts are reported", func() bool { return reported() == 1200 })
+	wait.For(t, "all attempts are reported", func() bool { return reported() == 1200 })
 	stop()
 	before := writes(api)
 	r, _ = report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(announced(0, 4))
-	kubetest.Eventually(t, "the next process reports", func() bool { return writes(api) > before })
+	wait.For(t, "the next process reports", func() bool { return writes(api) > before })
 	if n := reported(); n != 1200 {
 		t.Errorf("after a restart, %d attempts of the process before are left", n)
 	}
@@ -129,12 +130,12 @@ func TestAttemptsAreReportedBesideAnnouncements(t *testing.T) {
 	unknown[0].Result = v1beta1.ResultNoAnswer
 	before = writes(api)
 	r.SetAttempts(unknown)
-	kubetest.Eventually(t, "the first result of the next process is reported", func() bool { return writes(api) > before })
+	wait.For(t, "the first result of the next process is reported", func() bool { return writes(api) > before })
 	if n := reported(); n != 1200 {
 		t.Errorf("%d attempts are reported, want the 1200 whose results are known, by this or the process before", n)
 	}
 	r.SetAttempts(nil)
-	kubetest.Eventually(t, "nothing is tried any more", func() bool { return reported() == 0 })
+	wait.For(t, "nothing is tried any more", func() bool { return reported() == 0 })
 }
 
 func TestAnnouncedByReturnsAddressesOfLastReport(t *testing.T) {
@@ -146,7 +147,7 @@ func TestAnnouncedByReturnsAddressesOfLastReport(t *testing.T) {
 	all[netip.MustParseAddr("10.0.0.1")][0].Role = v1beta1.RoleStandIn
 	all[netip.MustParseAddr("10.0.0.2")][0].Protocol = v1beta1.ProtocolBGP
 	r.SetAnnouncements(all)
-	kubetest.Eventually(t, "everything is reported", func() bool { return shows(api, nodeUID, all) })
+	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, all) })
 	check := func(node string, earliest time.Time, want string) {
 		t.Helper()
 		addrs, announces, err := api.Client().AnnouncedBy(t.Context(), node, earliest)
@@ -160,7 +161,7 @@ func TestAnnouncedByReturnsAddressesOfLastReport(t *testing.T) {
 	layer2 := netip.MustParseAddr("10.0.0.0")
 	delete(all, layer2)
 	r.SetAnnouncements(map[netip.Addr][]v1beta1.Announcement{layer2: nil})
-	kubetest.Eventually(t, "only BGP and a stand-in are left", func() bool { return shows(api, nodeUID, all) })
+	wait.For(t, "only BGP and a stand-in are left", func() bool { return shows(api, nodeUID, all) })
 	check("n1", began, "[] true")
 
 	// The node was drained. It could serve Services unless it had just started.
@@ -168,7 +169,7 @@ func TestAnnouncedByReturnsAddressesOfLastReport(t *testing.T) {
 	for reason, want := range map[string]string{v1beta1.ReasonStarting: "[] false", "Healthy": "[] true"} {
 		path := metav1.Condition{Type: v1beta1.SpeakerServicePathHealthy, Status: metav1.ConditionUnknown, Reason: reason, Message: "m"}
 		r.SetStatus(nodeUID, v1beta1.SpeakerStatus{Version: "v1", Conditions: []metav1.Condition{path}})
-		kubetest.Eventually(t, "it is reported that the node can serve, or not", func() bool {
+		wait.For(t, "it is reported that the node can serve, or not", func() bool {
 			s := api.Speaker("n1")
 			return len(api.AnnouncementSlices()) == 0 && s != nil && s.Status.Conditions[0].Reason == reason
 		})
@@ -195,7 +196,7 @@ func TestUnchangedReportIsWrittenOnce(t *testing.T) {
 	r, _ := report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(announced(0, 1100))
-	kubetest.Eventually(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 1100)) })
+	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 1100)) })
 	s := api.Speaker("n1")
 	if s == nil || s.Status.Version != "v1" || len(s.Status.Conditions) != 1 || s.Status.Conditions[0].LastTransitionTime.IsZero() || s.OwnerReferences[0].Kind != "Node" {
 		t.Fatalf("the Speaker is %+v", s)
@@ -209,7 +210,7 @@ func TestUnchangedReportIsWrittenOnce(t *testing.T) {
 		r.SetAnnouncements(announced(0, 1100))
 	}
 	r.SetAnnouncements(announced(1100, 1)) // all earlier changes are written before this one
-	kubetest.Eventually(t, "one more address is reported", func() bool { return shows(api, nodeUID, announced(0, 1101)) })
+	wait.For(t, "one more address is reported", func() bool { return shows(api, nodeUID, announced(0, 1101)) })
 	if after := api.Writes(); len(after) != len(before)+1 {
 		t.Errorf("one address more, and 50 times nothing new, cost %q", after[len(before):])
 	}
@@ -226,10 +227,10 @@ func TestObsoleteConditionIsRemoved(t *testing.T) {
 		return func() bool { s := api.Speaker("n1"); return s != nil && len(s.Status.Conditions) == n }
 	}
 	r.SetStatus(nodeUID, filtered)
-	kubetest.Eventually(t, "both conditions are reported", has(2))
+	wait.For(t, "both conditions are reported", has(2))
 	since := api.Speaker("n1").Status.Conditions[0].LastTransitionTime
 	r.SetStatus(nodeUID, well)
-	kubetest.Eventually(t, "one condition is removed", has(1))
+	wait.For(t, "one condition is removed", has(1))
 	if c := api.Speaker("n1").Status.Conditions[0]; c.Type != v1beta1.SpeakerReady || !c.LastTransitionTime.Equal(&since) {
 		t.Errorf("the other condition is %+v", c)
 	}
@@ -240,12 +241,12 @@ func TestTakeoverNeedsFewWrites(t *testing.T) {
 	r, _ := report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(announced(0, 2000))
-	kubetest.Eventually(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2000)) })
+	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2000)) })
 	before := writes(api)
 	for i := range 1000 { // one by one, like claims
 		r.SetAnnouncements(announced(2000+i, 1))
 	}
-	kubetest.Eventually(t, "1,000 more addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3000)) })
+	wait.For(t, "1,000 more addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3000)) })
 	if n := writes(api) - before; n > 6 {
 		t.Errorf("1,000 addresses that come one by one cost %d writes", n)
 	}
@@ -256,7 +257,7 @@ func TestRestartedSpeakerUpdatesExistingSlices(t *testing.T) {
 	r, stop := report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(announced(0, 3))
-	kubetest.Eventually(t, "three addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3)) })
+	wait.For(t, "three addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3)) })
 	kept, other := since(api, "10.0.0.1"), since(api, "10.0.0.2")
 	stop()
 
@@ -266,7 +267,7 @@ func TestRestartedSpeakerUpdatesExistingSlices(t *testing.T) {
 	second[netip.MustParseAddr("10.0.0.2")][0].Role = v1beta1.RoleStandIn
 	before := writes(api)
 	r.SetAnnouncements(second)
-	kubetest.Eventually(t, "the new process's announcements are reported", func() bool { return shows(api, nodeUID, second) })
+	wait.For(t, "the new process's announcements are reported", func() bool { return shows(api, nodeUID, second) })
 	if n := writes(api) - before; n != 1 {
 		t.Errorf("it took %d writes, want 1", n)
 	}
@@ -279,7 +280,7 @@ func TestRestartedSpeakerUpdatesExistingSlices(t *testing.T) {
 	r, _ = report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(nil)
-	kubetest.Eventually(t, "a speaker without addresses has no slices", func() bool { return len(api.AnnouncementSlices()) == 0 })
+	wait.For(t, "a speaker without addresses has no slices", func() bool { return len(api.AnnouncementSlices()) == 0 })
 	if n := writes(api) - before; n != 1 {
 		t.Errorf("it took %d writes, want 1", n)
 	}
@@ -296,7 +297,7 @@ func TestNoSliceIsWrittenBeforeAnnouncementsAreKnown(t *testing.T) {
 	}
 	r, stop = report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionFalse)) // it has not joined yet, so its announcements are unknown
-	kubetest.Eventually(t, "the Speaker says that it is not ready", func() bool {
+	wait.For(t, "the Speaker says that it is not ready", func() bool {
 		s := api.Speaker("n1")
 		return s != nil && len(s.Status.Conditions) == 1
 	})
@@ -320,14 +321,14 @@ func TestRestartedSpeakerKeepsReportsUntilItHasJoined(t *testing.T) {
 			return s != nil && len(s.Status.Conditions) == 1 && s.Status.Conditions[0].Status == ready && len(s.Status.Gossip.Missing) == missing && len(s.Status.Unreachable) == missing
 		}
 	}
-	kubetest.Eventually(t, "n2 is unreachable", says(1, metav1.ConditionTrue))
+	wait.For(t, "n2 is unreachable", says(1, metav1.ConditionTrue))
 	stop()
 	r, _ = report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
-	kubetest.Eventually(t, "the next process starts, and n2 is still reported", says(1, metav1.ConditionFalse))
+	wait.For(t, "the next process starts, and n2 is still reported", says(1, metav1.ConditionFalse))
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(nil)
-	kubetest.Eventually(t, "it has joined and sees n2", says(0, metav1.ConditionTrue))
+	wait.For(t, "it has joined and sees n2", says(0, metav1.ConditionTrue))
 }
 
 func TestLastReportIsWrittenAtTheEnd(t *testing.T) {
@@ -335,7 +336,7 @@ func TestLastReportIsWrittenAtTheEnd(t *testing.T) {
 	r, stop := report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(announced(0, 2))
-	kubetest.Eventually(t, "two addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
+	wait.For(t, "two addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
 	r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
 	r.SetAnnouncements(withdrawn(0, 2))
 	stop()
@@ -374,9 +375,9 @@ func TestForeignWritesAreReverted(t *testing.T) {
 				s := api.Speaker("n1")
 				return s != nil && s.Status.Version == "v1" && shows(api, nodeUID, announced(0, 2))
 			}
-			kubetest.Eventually(t, "everything is reported", whole)
+			wait.For(t, "everything is reported", whole)
 			tc.do(api)
-			kubetest.Eventually(t, "everything is reported again", whole)
+			wait.For(t, "everything is reported again", whole)
 		})
 	}
 }
@@ -391,19 +392,19 @@ func TestReportIsCorrectedAfterDatabaseRestore(t *testing.T) {
 		}
 	}
 	r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
-	kubetest.Eventually(t, "the speaker is not ready", says(metav1.ConditionFalse))
+	wait.For(t, "the speaker is not ready", says(metav1.ConditionFalse))
 	for range 9 { // versions that the restored database does not have
 		api.Create("speakers", &v1beta1.Speaker{ObjectMeta: metav1.ObjectMeta{Name: "n2"}})
 		api.Delete("speakers", "", "n2")
 	}
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	kubetest.Eventually(t, "the Speaker is Ready, and the cache shows it", func() bool {
+	wait.For(t, "the Speaker is Ready, and the cache shows it", func() bool {
 		return says(metav1.ConditionTrue)() && r.Wrote() == api.Version() && r.Reached(kube.ResourceSpeakers) == api.Version()
 	})
 	api.Restore(func() {
 		api.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Conditions[0].Status = metav1.ConditionFalse })
 	})
-	kubetest.Eventually(t, "the Speaker is Ready again", says(metav1.ConditionTrue))
+	wait.For(t, "the Speaker is Ready again", says(metav1.ConditionTrue))
 }
 
 // The watch may report the creation and deletion of a slice before the response to its creation arrives.
@@ -419,13 +420,13 @@ func TestSliceDeletedBeforeResponseIsRecreated(t *testing.T) {
 		once.Do(func() {
 			defer close(deleted)
 			api.Delete("announcementslices", "", "n1-0")
-			kubetest.Eventually(t, "the deletion is seen", func() bool { return r.Reached(kube.ResourceAnnouncementSlices) == api.Version() })
+			wait.For(t, "the deletion is seen", func() bool { return r.Reached(kube.ResourceAnnouncementSlices) == api.Version() })
 		})
 	})
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(announced(0, 2))
 	<-deleted // the first slice may exist until then
-	kubetest.Eventually(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
+	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
 }
 
 func TestObjectsOfRecreatedNodeAreReplaced(t *testing.T) {
@@ -433,9 +434,9 @@ func TestObjectsOfRecreatedNodeAreReplaced(t *testing.T) {
 	r, _ := report(t, api)
 	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 	r.SetAnnouncements(announced(0, 2))
-	kubetest.Eventually(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
+	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
 	r.SetStatus("another", ready(metav1.ConditionTrue))
-	kubetest.Eventually(t, "everything belongs to the new Node", func() bool {
+	wait.For(t, "everything belongs to the new Node", func() bool {
 		s := api.Speaker("n1")
 		return shows(api, "another", announced(0, 2)) && s != nil && s.OwnerReferences[0].UID == "another" && s.Status.Version == "v1"
 	})
@@ -465,7 +466,7 @@ func TestFailedWritesAreRepeated(t *testing.T) {
 			r, _ := report(t, api)
 			r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 			r.SetAnnouncements(announced(0, 600))
-			kubetest.Eventually(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 600)) })
+			wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 600)) })
 		})
 	}
 	t.Run("an API server that was unreachable", func(t *testing.T) {
@@ -473,12 +474,12 @@ func TestFailedWritesAreRepeated(t *testing.T) {
 		r, _ := report(t, api)
 		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 		r.SetAnnouncements(announced(0, 2))
-		kubetest.Eventually(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
+		wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
 		back := api.Vanish()
 		r.SetAnnouncements(announced(2, 2))
 		r.SetAnnouncements(withdrawn(0, 1))
 		back()
-		kubetest.Eventually(t, "changes during the outage are reported", func() bool { return shows(api, nodeUID, announced(1, 3)) })
+		wait.For(t, "changes during the outage are reported", func() bool { return shows(api, nodeUID, announced(1, 3)) })
 	})
 }
 
@@ -501,7 +502,7 @@ func TestSlicesContainLastAnnouncements(t *testing.T) {
 			}
 		}
 		r.SetAnnouncements(change)
-		kubetest.Eventually(t, fmt.Sprint("round ", round, " is shown"), func() bool { return shows(api, nodeUID, want) })
+		wait.For(t, fmt.Sprint("round ", round, " is shown"), func() bool { return shows(api, nodeUID, want) })
 	}
 	if n := len(api.AnnouncementSlices()); n > 2*(len(want)/v1beta1.MaxAnnouncements+1) {
 		t.Errorf("%d addresses are in %d slices", len(want), n)

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/cache"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/kubetest"
 )
@@ -68,7 +69,7 @@ func TestWaitingEventsAreWrittenAtTheEnd(t *testing.T) {
 	done := make(chan struct{})
 	go func() { defer close(done); events.Run(ctx) }()
 	events.Record(about("first"))
-	kubetest.Eventually(t, "the first event is written", func() bool { return len(api.Events("first")) == 1 })
+	wait.For(t, "the first event is written", func() bool { return len(api.Events("first")) == 1 })
 	if e := api.Events("first")[0]; e.Namespace != "web" || len(e.Note) != 1024 || e.ReportingController != "heraldlb.io/controller" || e.EventTime.IsZero() {
 		t.Errorf("event %+v", e)
 	}
@@ -108,7 +109,7 @@ func TestEventOfObjectWithLongestNameHasValidName(t *testing.T) {
 	defer running.Wait()
 	defer stop()
 	for _, name := range names {
-		kubetest.Eventually(t, "the event is written", func() bool { return len(api.Events(name)) == 1 })
+		wait.For(t, "the event is written", func() bool { return len(api.Events(name)) == 1 })
 		if faults := validation.IsDNS1123Subdomain(api.Events(name)[0].Name); len(faults) > 0 {
 			t.Errorf("the event about %s: %v", name, faults)
 		}
@@ -125,7 +126,7 @@ func TestFreshWaitsForStaleCache(t *testing.T) {
 	informer := api.Client().AllServices()
 	done := make(chan error, 1)
 	go func() { done <- kube.Fresh(t.Context(), informer) }()
-	kubetest.Eventually(t, "all Services are listed", func() bool { return api.Lists("services") > 0 })
+	wait.For(t, "all Services are listed", func() bool { return api.Lists("services") > 0 })
 	select {
 	case err := <-done:
 		t.Fatalf("did not wait for a cache that shows nothing: %v", err)
@@ -164,7 +165,7 @@ func TestFreshEndsWhileServicesAreDeleted(t *testing.T) {
 			resp, err := next.RoundTrip(r)
 			if names := informer.GetStore().ListKeys(); deleting.Load() && len(names) > 0 && !r.URL.Query().Has("watch") {
 				api.Delete("services", "web", strings.TrimPrefix(names[0], "web/"))
-				kubetest.Eventually(t, "the cache shows the deletion", func() bool { return len(informer.GetStore().ListKeys()) < len(names) })
+				wait.For(t, "the cache shows the deletion", func() bool { return len(informer.GetStore().ListKeys()) < len(names) })
 			}
 			return resp, err
 		})

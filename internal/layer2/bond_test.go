@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -59,7 +60,7 @@ func TestInterfacesIncludesThePortMACsOfABond(t *testing.T) {
 	a := start(t)
 	usesInterface(t, a, "bond0", true)
 	reported := func() []MAC { return a.Interfaces()[0].MACs() }
-	eventually(t, "both ports' MACs are reported", func() bool { return len(reported()) == 2 })
+	wait.For(t, "both ports' MACs are reported", func() bool { return len(reported()) == 2 })
 	a.Set(onSubnet("192.0.2.100"))
 	wires, seen := []*wire{n.tap("member0"), n.tap("member1")}, map[MAC]bool{}
 	for client := range 16 {

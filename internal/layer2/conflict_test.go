@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -123,7 +124,7 @@ func TestAddressesOfOtherHostsAreNotAnnounced(t *testing.T) {
 	w := n.tap("lan0")
 	a.Set(fresh(vips...))
 	theirs := net.HardwareAddr{2, 0, 0, 0, 0xff, ourMAC[5]}
-	eventually(t, "both conflicts are reported", func() bool {
+	wait.For(t, "both conflicts are reported", func() bool {
 		got := a.Conflicts()
 		return len(got) == 2 && !slices.ContainsFunc(got, func(c Conflict) bool {
 			return !c.Held || c.Interface != "lan0" || c.MAC != network.MACFrom(theirs)
@@ -158,7 +159,7 @@ func heldByAnotherHost(t *testing.T) (*neighbor, *Announcer) {
 	a.SetPeers(nil)
 	n.addAddress("lan0", "192.0.2.100/24")
 	a.Set(fresh("192.0.2.100"))
-	eventually(t, "the conflict is reported", func() bool { return len(a.Conflicts()) == 1 })
+	wait.For(t, "the conflict is reported", func() bool { return len(a.Conflicts()) == 1 })
 	return n, a
 }
 
@@ -187,7 +188,7 @@ func TestAddressIsProbedAgainWhenItsHolderTurnsOutToBeAPeer(t *testing.T) {
 	began := time.Now()
 	a.SetPeers([]MAC{a.Conflicts()[0].MAC})
 	n.removeAddress("lan0", "192.0.2.100/24")
-	eventually(t, "the conflict is over", func() bool { return len(a.Conflicts()) == 0 })
+	wait.For(t, "the conflict is over", func() bool { return len(a.Conflicts()) == 0 })
 	if took := time.Since(began); took > holdInterval/2 {
 		t.Errorf("the address was not used for %v", took)
 	}
@@ -209,7 +210,7 @@ func TestClaimsByOtherHostsAreReportedAndTheAddressIsDefended(t *testing.T) {
 		if got := a.Conflicts(); len(got) != 1 || got[0] != want {
 			t.Errorf("conflicts: %v, want %v", got, want)
 		}
-		eventually(t, "Changed is signaled", func() bool { return changes(a) }) // after the defense may have been sent
+		wait.For(t, "Changed is signaled", func() bool { return changes(a) }) // after the defense may have been sent
 		if mac := n.resolve(addr); !bytes.Equal(mac, ourMAC) {
 			t.Errorf("%s is at %v, want %v", addr, mac, ourMAC)
 		}
@@ -383,7 +384,7 @@ func TestSimultaneousProbeOfAnotherHostWins(t *testing.T) {
 		a.Set(fresh(addr))
 		w.until("our probe", func(f []byte) bool { return isProbe(f, addr) })
 		w.send(probe(nil, hw(strange), netip.MustParseAddr(addr)))
-		eventually(t, "the conflict is reported", func() bool {
+		wait.For(t, "the conflict is reported", func() bool {
 			got := a.Conflicts()
 			return len(got) == 1 && got[0].Held
 		})

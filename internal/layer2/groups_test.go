@@ -15,6 +15,8 @@ import (
 	"github.com/mdlayher/packet"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // A MACVLAN filters groups like hardware does. It receives the groups that it has joined, and some others by chance.
@@ -50,14 +52,14 @@ func TestInterfaceWithManyGroupsReceivesAllGroups(t *testing.T) {
 	}
 	first := netip.MustParseAddr("2001:db8::100")
 	a.Set(manyOnSubnet(first, maxGroups))
-	eventually(t, "all groups are joined", func() bool {
+	wait.For(t, "all groups are joined", func() bool {
 		return solicitedGroups(t, "mv0", netip.MustParsePrefix("ff02::1:ff00:100/120")) == maxGroups
 	})
 	if got := receives(); got == foreign {
 		t.Errorf("with %d addresses it receives all groups", maxGroups)
 	}
 	a.Set(manyOnSubnet(first, maxGroups+1))
-	eventually(t, "it receives all groups", func() bool { return receives() == foreign })
+	wait.For(t, "it receives all groups", func() bool { return receives() == foreign })
 }
 
 func TestMoreGroupsThanOneSocketHolds(t *testing.T) {
@@ -74,16 +76,16 @@ func TestMoreGroupsThanOneSocketHolds(t *testing.T) {
 		t.Errorf("%s is at %v, want %v", last, mac, ourMAC)
 	}
 	groups := func() int { return solicitedGroups(t, "lan0", netip.MustParsePrefix("ff02::1:ff01:0/112")) }
-	eventually(t, "it has joined 5000 groups", func() bool { return groups() == 5000 })
+	wait.For(t, "it has joined 5000 groups", func() bool { return groups() == 5000 })
 	fewer := maps.Clone(many)
 	delete(fewer, last)
 	a.Set(fewer)
-	eventually(t, "it has left one", func() bool { return groups() == 4999 })
+	wait.For(t, "it has left one", func() bool { return groups() == 4999 })
 	// Groups of addresses that are withdrawn before they were joined are left too.
 	a.Set(nil)
 	a.Set(many)
 	a.Set(nil)
-	eventually(t, "it has left all", func() bool { return groups() == 0 })
+	wait.For(t, "it has left all", func() bool { return groups() == 0 })
 }
 
 // solicitedGroups counts the groups within a prefix that an interface has joined.

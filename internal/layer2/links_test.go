@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func linkOf(t testing.TB, name string) netlink.Link {
@@ -68,7 +69,7 @@ func TestInterfaceIsAttachedUntilItIsAPortOrRemoved(t *testing.T) {
 	attached := "[lan0]" // as of the last signal
 	expect := func(what, want string) {
 		t.Helper()
-		eventually(t, what+": "+want, func() bool {
+		wait.For(t, what+": "+want, func() bool {
 			select {
 			case <-a.Changed():
 				attached = fmt.Sprint(a.Attached())
@@ -204,7 +205,7 @@ func TestMACVLANAnswersOnlyForItself(t *testing.T) {
 	for _, to := range []net.HardwareAddr{mac, ourMAC} {
 		w.send(appendARP(nil, hw(to), hw(theirMAC), arpReply, hw(theirMAC), netip.MustParseAddr("192.0.2.2"), hw(to), netip.MustParseAddr("192.0.2.11")))
 	}
-	eventually(t, "the interface below is heard on", func() bool {
+	wait.For(t, "the interface below is heard on", func() bool {
 		below.read(func(frame []byte) { heard = append(heard, MAC(frame)) })
 		return slices.Contains(heard, hw(ourMAC))
 	})
@@ -235,7 +236,7 @@ func TestLastStateAfterABurstOfInterfaceEventsCounts(t *testing.T) {
 		last = last.Next()
 		check(t, netlink.AddrAdd(dummy, nettest.Address(t, last.String()+"/32")))
 	}
-	eventually(t, "the last address is known", func() bool {
+	wait.For(t, "the last address is known", func() bool {
 		return len(a.KernelAddresses(func(addr netip.Addr) bool { return addr == last }, everywhere)) == 1
 	})
 	a.Set(onSubnet("192.0.2.100"))
@@ -289,7 +290,7 @@ func TestKernelAddresses(t *testing.T) {
 	for _, vip := range vips {
 		check(t, netlink.AddrAdd(dummy, nettest.Address(t, netip.PrefixFrom(vip, vip.BitLen()).String())))
 	}
-	eventually(t, "the IPv4 address is found, which the kernel answers for on every interface", func() bool {
+	wait.For(t, "the IPv4 address is found, which the kernel answers for on every interface", func() bool {
 		return found() == "192.0.2.100 at ipvs0 on lan0"
 	})
 	const ignore = "/proc/sys/net/ipv4/conf/all/arp_ignore"
@@ -300,11 +301,11 @@ func TestKernelAddresses(t *testing.T) {
 	}
 	check(t, netlink.AddrAdd(linkOf(t, "lan0"), nettest.Address(t, "192.0.2.100/32")))
 	check(t, netlink.AddrAdd(linkOf(t, "lan0"), nettest.Address(t, "2001:db8::100/128")))
-	eventually(t, "both are found on the interface itself", func() bool {
+	wait.For(t, "both are found on the interface itself", func() bool {
 		return found() == "192.0.2.100 at lan0 on lan0; 2001:db8::100 at lan0 on lan0"
 	})
 	check(t, netlink.AddrDel(linkOf(t, "lan0"), nettest.Address(t, "192.0.2.100/32")))
-	eventually(t, "the one that is removed is found no more", func() bool { return found() == "2001:db8::100 at lan0 on lan0" })
+	wait.For(t, "the one that is removed is found no more", func() bool { return found() == "2001:db8::100 at lan0 on lan0" })
 }
 
 func TestKernelAnswers(t *testing.T) {

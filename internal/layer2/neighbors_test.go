@@ -10,6 +10,7 @@ import (
 	"github.com/mdlayher/ethernet"
 	"github.com/vishvananda/netlink"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -143,7 +144,7 @@ func theirs(ours net.HardwareAddr) net.HardwareAddr {
 func (w *wire) introduces(a *Announcer, ifname, own, to string) {
 	w.t.Helper()
 	a.SetPeers(macs(w.mac))
-	eventually(w.t, "the neighbor is heard", func() bool {
+	wait.For(w.t, "the neighbor is heard", func() bool {
 		if netip.MustParseAddr(own).Is4() {
 			w.askARP(own, to, ourMAC)
 		} else {
@@ -175,18 +176,18 @@ func TestLinkIsSilentWhenItsNeighborStopsAnswering(t *testing.T) {
 			}
 			n.tap("lan0").introduces(a, "lan0", tc.theirs, tc.ours)
 			heard := a.Heard("lan0")
-			eventually(t, "it answers again and again", func() bool { return a.Heard("lan0").Sub(heard) > time.Second })
+			wait.For(t, "it answers again and again", func() bool { return a.Heard("lan0").Sub(heard) > time.Second })
 			if silent(a, "lan0") {
 				t.Error("the link is silent, although a neighbor answers")
 			}
 			changes(a)
 			n.removeAddress("lan0", tc.theirs+bits) // its kernel answers no more
-			eventually(t, "the link is silent", func() bool { return silent(a, "lan0") })
+			wait.For(t, "the link is silent", func() bool { return silent(a, "lan0") })
 			if !changes(a) {
 				t.Error("Changed was not signaled")
 			}
 			n.addAddress("lan0", tc.theirs+bits)
-			eventually(t, "the link is not silent any more", func() bool { return !silent(a, "lan0") })
+			wait.For(t, "the link is not silent any more", func() bool { return !silent(a, "lan0") })
 		})
 	}
 }
@@ -199,7 +200,7 @@ func TestInterfaceThatComesBackIsSilentUntilANeighborAnswers(t *testing.T) {
 	n.carrier("lan0", false)
 	usesInterface(t, a, "lan0", false)
 	n.carrier("lan0", true)
-	eventually(t, "the link is silent", func() bool { return silent(a, "lan0") })
+	wait.For(t, "the link is silent", func() bool { return silent(a, "lan0") })
 }
 
 func TestSpeakersIntroduceThemselvesToPeers(t *testing.T) {
@@ -215,7 +216,7 @@ func TestSpeakersIntroduceThemselvesToPeers(t *testing.T) {
 		p, ok := isARP(f, arp.OperationRequest, "192.0.2.11")
 		return ok && p.TargetIP == netip.MustParseAddr("192.0.2.2") && MAC(f) == hw(w.mac)
 	})
-	eventually(t, "the neighbor is heard", func() bool { return !a.Heard("lan0").IsZero() })
+	wait.For(t, "the neighbor is heard", func() bool { return !a.Heard("lan0").IsZero() })
 }
 
 func TestRouterIsANeighbor(t *testing.T) {
@@ -226,9 +227,9 @@ func TestRouterIsANeighbor(t *testing.T) {
 	a := start(t)
 	usesInterface(t, a, "lan0", true)
 	a.SetPeers(nil)
-	eventually(t, "it is heard", func() bool { return !a.Heard("lan0").IsZero() })
+	wait.For(t, "it is heard", func() bool { return !a.Heard("lan0").IsZero() })
 	n.removeAddress("lan0", "192.0.2.2/24")
-	eventually(t, "the link is silent without it", func() bool { return silent(a, "lan0") })
+	wait.For(t, "the link is silent without it", func() bool { return silent(a, "lan0") })
 }
 
 // Other nodes may have taken over the addresses during the silence.
@@ -242,7 +243,7 @@ func TestAddressesAreProbedAfterASilence(t *testing.T) {
 		t.Fatalf("answered %d times, want once", got)
 	}
 	n.removeAddress("lan0", "192.0.2.2/24")
-	eventually(t, "the link is silent", func() bool { return silent(a, "lan0") })
+	wait.For(t, "the link is silent", func() bool { return silent(a, "lan0") })
 	n.addAddress("lan0", "192.0.2.100/24") // a peer has taken it over
 	w = n.tap("lan0")
 	w.askARP("192.0.2.2", "192.0.2.100", ethernet.Broadcast)
@@ -252,7 +253,7 @@ func TestAddressesAreProbedAfterASilence(t *testing.T) {
 	if got := w.answersBefore("192.0.2.200", "192.0.2.100"); got != 0 {
 		t.Errorf("it answered %d times for an address that a peer has", got)
 	}
-	eventually(t, "it reports which host has the address", func() bool {
+	wait.For(t, "it reports which host has the address", func() bool {
 		got := a.Conflicts()
 		return len(got) == 1 && got[0].Held && got[0].MAC == network.MACFrom(theirs(ourMAC))
 	})

@@ -19,6 +19,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/machine"
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // TestMain runs the tests on a node of their own.
@@ -62,7 +63,7 @@ func (n *neighbor) carrier(name string, on bool) {
 func (n *neighbor) resolve(addr string) net.HardwareAddr {
 	n.T.Helper()
 	var mac net.HardwareAddr
-	eventually(n.T, "the neighbor's kernel resolves "+addr, func() bool {
+	wait.For(n.T, "the neighbor's kernel resolves "+addr, func() bool {
 		n.In(func() error {
 			c, err := net.Dial("udp", net.JoinHostPort(addr, "9"))
 			if err != nil {
@@ -197,7 +198,7 @@ func startWith(t testing.TB, c Config) *Announcer {
 // usesInterface waits until the announcer can announce on the interface, or cannot.
 func usesInterface(t testing.TB, a *Announcer, name string, want bool) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("interface %s usable: %t", name, want), func() bool {
+	wait.For(t, fmt.Sprintf("interface %s usable: %t", name, want), func() bool {
 		for _, i := range a.Interfaces() {
 			if i.Name == name {
 				return want
@@ -209,16 +210,6 @@ func usesInterface(t testing.TB, a *Announcer, name string, want bool) {
 
 // patience is long enough for a busy machine.
 const patience = time.Minute
-
-func eventually(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatalf("waited %v for: %s", patience, what)
-}
 
 func check(t testing.TB, err error) {
 	t.Helper()

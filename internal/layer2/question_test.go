@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -23,7 +24,7 @@ func ask(take bool, s ...string) (out []Question) {
 // answered waits until all of these addresses have the same answer: free, or the MAC of the host that has them.
 func answered(t *testing.T, a *Announcer, mac net.HardwareAddr, s ...string) {
 	t.Helper()
-	eventually(t, "the answer is "+mac.String(), func() bool {
+	wait.For(t, "the answer is "+mac.String(), func() bool {
 		got := a.Answers()
 		for _, addr := range addrs(s...) {
 			if one, ok := got[addr]; !ok || one.Free != (mac == nil) || one.MAC != network.MACFrom(mac) {
@@ -120,7 +121,7 @@ func TestLostProbeGivesNoAnswer(t *testing.T) {
 	n.addAddress("lan0", "192.0.2.100/24")
 	n.addAddress("lan0", "192.0.2.2/24")
 	w.askARP("192.0.2.2", "192.0.2.11", ethernet.Broadcast)
-	eventually(t, "the owner answers", func() bool {
+	wait.For(t, "the owner answers", func() bool {
 		got := a.Answers()[netip.MustParseAddr("192.0.2.100")]
 		if got.Free {
 			t.Fatal("the address counted as free")
@@ -165,7 +166,7 @@ func TestNodeInAMinorityYieldsToAPeersProbe(t *testing.T) {
 		return ok && m.requested == vip && m.claimed == netip.MustParseAddr("192.0.2.11") // not a probe: no other node gives up the address because of it
 	})
 	w.untilARPAnswer("192.0.2.200", ourMAC)
-	eventually(t, "it answers again, since the peer did not take it", func() bool {
+	wait.For(t, "it answers again, since the peer did not take it", func() bool {
 		w.askARP("192.0.2.2", "192.0.2.100", ethernet.Broadcast)
 		return w.answersBefore("192.0.2.200", "192.0.2.100") == 1
 	})
@@ -175,7 +176,7 @@ func TestNodeInAMinorityYieldsToAPeersProbe(t *testing.T) {
 
 	n.addAddress("lan0", "192.0.2.100/24") // now the peer takes it
 	probed(w.mac)
-	eventually(t, "it reports that the peer has the address", func() bool {
+	wait.For(t, "it reports that the peer has the address", func() bool {
 		got := a.Conflicts()
 		return len(got) == 1 && got[0].Addr == vip && got[0].Held && got[0].MAC == network.MACFrom(w.mac)
 	})
@@ -193,7 +194,7 @@ func TestNewAddressIsNotAnnouncedWhileAnotherNodeHasIt(t *testing.T) {
 	w.introduces(a, "lan0", "192.0.2.2", "192.0.2.11")
 	n.addAddress("lan0", "192.0.2.100/24")
 	a.Set(fresh("192.0.2.100"))
-	eventually(t, "the conflict is reported", func() bool {
+	wait.For(t, "the conflict is reported", func() bool {
 		got := a.Conflicts()
 		return len(got) == 1 && got[0].Held && got[0].MAC == network.MACFrom(w.mac)
 	})
@@ -207,7 +208,7 @@ func TestNewAddressIsNotAnnouncedWhileAnotherNodeHasIt(t *testing.T) {
 	t.Cleanup(func() { check(t, netlink.LinkDel(ipvs)) })
 	check(t, netlink.AddrAdd(ipvs, nettest.Address(t, "192.0.2.100/32")))
 	w.until("its announcement", func(f []byte) bool { return gratuitous(f, "192.0.2.100") })
-	eventually(t, "the conflict is over", func() bool { return len(a.Conflicts()) == 0 })
+	wait.For(t, "the conflict is over", func() bool { return len(a.Conflicts()) == 0 })
 }
 
 func TestStandInProbesForAnAddressThatAnotherHostHad(t *testing.T) {
@@ -220,7 +221,7 @@ func TestStandInProbesForAnAddressThatAnotherHostHad(t *testing.T) {
 		scopes[addr] = scope
 	}
 	a.Set(scopes)
-	eventually(t, "the conflict is reported", func() bool { got := a.Conflicts(); return len(got) == 1 && got[0].Held })
+	wait.For(t, "the conflict is reported", func() bool { got := a.Conflicts(); return len(got) == 1 && got[0].Held })
 	if mac := n.resolve("192.0.2.200"); !bytes.Equal(mac, absentMAC) {
 		t.Errorf("the other address is at %v, want %v", mac, absentMAC)
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/mdlayher/arp"
 	"github.com/mdlayher/ethernet"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // speakerEnv makes this test's binary a process that announces these addresses until its standard input ends.
@@ -60,7 +62,7 @@ func TestSpeakersFindEachOther(t *testing.T) {
 		startSpeaker(t, "192.0.2.100")
 		return nil
 	})
-	eventually(t, "this speaker knows the other one by its own address", func() bool {
+	wait.For(t, "this speaker knows the other one by its own address", func() bool {
 		a.Heard("lan0") // sends it a request
 		ports := *a.watched.Load()
 		ports[0].mu.Lock()
@@ -79,7 +81,7 @@ func TestPausedSpeakerAnswersNoOldRequests(t *testing.T) {
 		}
 	}
 	check(t, speaker.Process.Signal(syscall.SIGSTOP))
-	eventually(t, "it is stopped", func() bool {
+	wait.For(t, "it is stopped", func() bool {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", speaker.Process.Pid))
 		check(t, err)
 		return strings.Contains(string(stat), ") T ")

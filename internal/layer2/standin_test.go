@@ -10,6 +10,7 @@ import (
 	"github.com/mdlayher/arp"
 	"github.com/mdlayher/ethernet"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -133,7 +134,7 @@ func TestFromStandInToOwnerAndBack(t *testing.T) {
 	}
 	a.Set(onSubnet(vips...))
 	for _, addr := range vips {
-		eventually(t, "the neighbor is told that "+addr+" is here now", func() bool { return bytes.Equal(n.knows(addr), ourMAC) })
+		wait.For(t, "the neighbor is told that "+addr+" is here now", func() bool { return bytes.Equal(n.knows(addr), ourMAC) })
 	}
 	if got := a.countAddresses(true); got != 0 {
 		t.Errorf("herald_layer2_stand_in_addresses is %v as owner, want 0", got)

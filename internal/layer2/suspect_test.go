@@ -8,6 +8,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -38,7 +39,7 @@ func TestSuspectIsSilentUntilItGivesASignOfLife(t *testing.T) {
 		changes(a)
 		began := time.Now()
 		a.Watch(map[Neighbor]Suspect{otherNode: suspectWith("192.0.2.12", announced)})
-		eventually(t, "the suspect is silent", func() bool { return changes(a) && a.Silent()[otherNode] })
+		wait.For(t, "the suspect is silent", func() bool { return changes(a) && a.Silent()[otherNode] })
 		if took := time.Since(began); took < suspectRequests*suspectInterval {
 			t.Errorf("the suspect is silent after %v, before it could answer all requests", took)
 		}
@@ -47,7 +48,7 @@ func TestSuspectIsSilentUntilItGivesASignOfLife(t *testing.T) {
 			w.until("a request to its speaker", isRequestTo(otherNode.MAC, announced))
 		}
 		w.claim(sign, strange)
-		eventually(t, "an answer for "+sign+" ends the silence", func() bool { return !a.Silent()[otherNode] })
+		wait.For(t, "an answer for "+sign+" ends the silence", func() bool { return !a.Silent()[otherNode] })
 
 		a.Watch(nil)
 		a.mu.Lock()
@@ -68,7 +69,7 @@ func TestSuspectWhoseKernelAnswersIsNotSilent(t *testing.T) {
 	w.introduces(a, "lan0", "192.0.2.2", "192.0.2.11")
 	alive := Neighbor{Interface: "lan0", MAC: network.MACFrom(w.mac)}
 	a.Watch(map[Neighbor]Suspect{alive: suspectWith("192.0.2.2", "192.0.2.101"), otherNode: suspectWith("192.0.2.12", "192.0.2.100")})
-	eventually(t, "the other suspect is silent", func() bool { return a.Silent()[otherNode] })
+	wait.For(t, "the other suspect is silent", func() bool { return a.Silent()[otherNode] })
 	if a.Silent()[alive] {
 		t.Error("the suspect is silent although its kernel answers")
 	}
@@ -90,7 +91,7 @@ func TestRequestsToSuspectsKeepToTheRateLimit(t *testing.T) {
 	}
 	began := time.Now()
 	a.Watch(all)
-	eventually(t, "all suspects are silent", func() bool { return len(a.Silent()) == rack })
+	wait.For(t, "all suspects are silent", func() bool { return len(a.Silent()) == rack })
 	requests := rack * suspectRequests * 2 // to its kernel and its speaker
 	if took, least := time.Since(began), time.Duration(requests)*time.Second/perSecond; took < least {
 		t.Errorf("%d requests took %v, want at least %v", requests, took, least)
@@ -110,5 +111,5 @@ func TestNoSuspectIsSilentOnASilentLink(t *testing.T) {
 		}
 	}
 	n.addAddress("lan0", "192.0.2.2/24")
-	eventually(t, "the link works, and the suspect is silent", func() bool { return a.Silent()[otherNode] })
+	wait.For(t, "the link works, and the suspect is silent", func() bool { return a.Silent()[otherNode] })
 }

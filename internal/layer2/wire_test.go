@@ -18,6 +18,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 var nobody = net.HardwareAddr{2, 0, 0, 0, 0, 0xee}
@@ -93,7 +94,7 @@ func TestTakeoverUpdatesNeighborTables(t *testing.T) {
 	}
 	a.Set(onSubnet(vips...))
 	for _, addr := range vips {
-		eventually(t, "the neighbor knows the new owner of "+addr, func() bool { return bytes.Equal(n.knows(addr), ourMAC) })
+		wait.For(t, "the neighbor knows the new owner of "+addr, func() bool { return bytes.Equal(n.knows(addr), ourMAC) })
 	}
 }
 
@@ -228,7 +229,7 @@ func TestOnlyAnnouncedAddressesAreAnswered(t *testing.T) {
 func TestInterfacesThatAreAddedLaterAreUsed(t *testing.T) {
 	n := newNeighbor(t)
 	a := start(t)
-	eventually(t, "readiness says that there is no interface", func() bool {
+	wait.For(t, "readiness says that there is no interface", func() bool {
 		err := a.Ready()
 		return err != nil && strings.Contains(err.Error(), "no interface")
 	})
@@ -269,7 +270,7 @@ func TestFailedSocketIsOpenedAgain(t *testing.T) {
 	n, a := startOnLink(t)
 	a.Set(onSubnet("192.0.2.100"))
 	closed := map[*socket]bool{}
-	eventually(t, "readiness says so", func() bool {
+	wait.For(t, "readiness says so", func() bool {
 		if a.Ready() != nil {
 			return true
 		}
@@ -283,7 +284,7 @@ func TestFailedSocketIsOpenedAgain(t *testing.T) {
 		}
 		return false
 	})
-	eventually(t, "it works again", func() bool { return a.Ready() == nil })
+	wait.For(t, "it works again", func() bool { return a.Ready() == nil })
 	if mac := n.resolve("192.0.2.100"); !bytes.Equal(mac, ourMAC) {
 		t.Errorf("the address is at %v, want %v", mac, ourMAC)
 	}
@@ -301,13 +302,13 @@ func TestSubnetsFollowTheAddresses(t *testing.T) {
 		}
 		return "none"
 	}
-	eventually(t, "both subnets once, and neither host prefix nor link-local", func() bool { return subnets() == "[192.0.2.0/24 2001:db8::/64]" })
+	wait.For(t, "both subnets once, and neither host prefix nor link-local", func() bool { return subnets() == "[192.0.2.0/24 2001:db8::/64]" })
 	here, err := netlink.LinkByName("lan0")
 	check(t, err)
 	check(t, netlink.AddrDel(here, nettest.Address(t, "2001:db8::11/64")))
-	eventually(t, "the removed one is gone", func() bool { return subnets() == "[192.0.2.0/24]" })
+	wait.For(t, "the removed one is gone", func() bool { return subnets() == "[192.0.2.0/24]" })
 	check(t, netlink.AddrAdd(here, nettest.Address(t, "203.0.113.1/24")))
-	eventually(t, "the added one is there", func() bool { return subnets() == "[192.0.2.0/24 203.0.113.0/24]" })
+	wait.For(t, "the added one is there", func() bool { return subnets() == "[192.0.2.0/24 203.0.113.0/24]" })
 }
 
 func TestBridgeAnswersOnceForItsPorts(t *testing.T) {
@@ -359,7 +360,7 @@ func TestMissingNetRawIsReported(t *testing.T) {
 		return
 	}
 	a := start(t)
-	eventually(t, "readiness names the interface and the reason", func() bool {
+	wait.For(t, "readiness names the interface and the reason", func() bool {
 		err := a.Ready()
 		return err != nil && strings.Contains(err.Error(), "arp on lan0") && strings.Contains(err.Error(), "operation not permitted")
 	})

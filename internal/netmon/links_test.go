@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -39,15 +40,15 @@ func TestRoutesDefineTheSubnetsOfHostAddresses(t *testing.T) {
 	w := newWatcher(t)
 	w.start()
 	subnets := func() string { return fmt.Sprint(w.link("lan0").Subnets) }
-	eventually(t, "it has the subnet of its IPv4 address", func() bool { return subnets() == "[192.0.2.0/24]" })
+	wait.For(t, "it has the subnet of its IPv4 address", func() bool { return subnets() == "[192.0.2.0/24]" })
 	check(t, netlink.RouteAdd(route(t, "lan0", "2001:db8::/64", "")))
-	eventually(t, "it has that of the route", func() bool { return subnets() == "[192.0.2.0/24 2001:db8::/64]" })
+	wait.For(t, "it has that of the route", func() bool { return subnets() == "[192.0.2.0/24 2001:db8::/64]" })
 	check(t, netlink.RouteAdd(route(t, "lan0", "2001:db8:1::/64", "2001:db8::1"))) // behind a router
 	check(t, netlink.RouteAdd(route(t, "lan0", "198.51.100.0/24", "")))            // IPv4 has an address that spans a subnet
 	check(t, netlink.RouteAdd(route(t, "lan0", "2001:db8:2::/64", "")))
-	eventually(t, "it has those on the link", func() bool { return subnets() == "[192.0.2.0/24 2001:db8::/64 2001:db8:2::/64]" })
+	wait.For(t, "it has those on the link", func() bool { return subnets() == "[192.0.2.0/24 2001:db8::/64 2001:db8:2::/64]" })
 	check(t, netlink.RouteDel(route(t, "lan0", "2001:db8::/64", "")))
-	eventually(t, "it has lost one", func() bool { return subnets() == "[192.0.2.0/24 2001:db8:2::/64]" })
+	wait.For(t, "it has lost one", func() bool { return subnets() == "[192.0.2.0/24 2001:db8:2::/64]" })
 }
 
 // The addresses are listed once, and then updated by events.
@@ -55,7 +56,7 @@ func TestAddressCacheMatchesTheKernelsList(t *testing.T) {
 	nettest.NewHost(t).Connect(nettest.Wire{Name: "lan0", Here: []string{"192.0.2.11/24", "2001:db8::11/64"}})
 	w := newWatcher(t)
 	w.start()
-	eventually(t, "lan0 is listed", func() bool { return w.link("lan0").Name != "" })
+	wait.For(t, "lan0 is listed", func() bool { return w.link("lan0").Name != "" })
 	bridge := addBridge(t, "many0")
 	r := rand.New(rand.NewPCG(1, 2))
 	links := []netlink.Link{bridge, linkOf(t, "lan0")}
@@ -78,7 +79,7 @@ func TestAddressCacheMatchesTheKernelsList(t *testing.T) {
 		defer known.mu.RUnlock()
 		return maps.Equal(known.bound, fresh.bound) && maps.EqualFunc(known.byLink, fresh.byLink, maps.Equal[map[netip.Prefix]lifetime])
 	}
-	eventually(t, "all events are applied", same)
+	wait.For(t, "all events are applied", same)
 	check(t, netlink.LinkDel(bridge))
-	eventually(t, "the addresses are gone with their interface", same)
+	wait.For(t, "the addresses are gone with their interface", same)
 }

@@ -106,16 +106,6 @@ func route(t *testing.T, ifname, dst, gateway string) *netlink.Route {
 // patience is long enough for a busy machine.
 const patience = time.Minute
 
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatalf("waited %v for: %s", patience, what)
-}
-
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // router advertises prefixes on one link to the node: when they change, and when it is asked.
@@ -56,7 +57,7 @@ func newRouter(t *testing.T, ifname string, slaac bool) *router {
 			}
 		}
 	})
-	eventually(t, "the node can solicit routers on "+ifname, func() bool { return solicit(linkOf(t, ifname).Attrs().Index) == nil })
+	wait.For(t, "the node can solicit routers on "+ifname, func() bool { return solicit(linkOf(t, ifname).Attrs().Index) == nil })
 	return r
 }
 
@@ -134,7 +135,7 @@ func TestPrefixThatTheRouterHasForgottenIsDeprecated(t *testing.T) {
 		r := newRouter(t, fmt.Sprint("lan", i), s.slaac)
 		routers = append(routers, r)
 		s.before(r)
-		eventually(t, s.name+": the first subnets", func() bool { return len(w.link(r.ifname).Subnets) == s.subnets })
+		wait.For(t, s.name+": the first subnets", func() bool { return len(w.link(r.ifname).Subnets) == s.subnets })
 	}
 	w.FollowRouters(true)
 	for i, s := range stories {
@@ -142,7 +143,7 @@ func TestPrefixThatTheRouterHasForgottenIsDeprecated(t *testing.T) {
 	}
 	for i, s := range stories {
 		r := routers[i]
-		eventually(t, s.name+": a subnet is deprecated", func() bool { return len(w.link(r.ifname).Deprecated) > 0 })
+		wait.For(t, s.name+": a subnet is deprecated", func() bool { return len(w.link(r.ifname).Deprecated) > 0 })
 		w.list() // the last list may have been made while further subnets were lost
 		if l := w.link(r.ifname); !slices.Equal(l.Deprecated, []netip.Prefix{prefix("a")}) || !slices.Contains(l.Subnets, prefix("b")) {
 			t.Errorf("%s: of %v, %v are deprecated; want b among the subnets, and only a deprecated", s.name, l.Subnets, l.Deprecated)
@@ -151,7 +152,7 @@ func TestPrefixThatTheRouterHasForgottenIsDeprecated(t *testing.T) {
 	for i, s := range stories {
 		r := routers[i]
 		r.advertise("a", "b")
-		eventually(t, s.name+": the old prefix is advertised again", func() bool { return len(w.link(r.ifname).Deprecated) == 0 })
+		wait.For(t, s.name+": the old prefix is advertised again", func() bool { return len(w.link(r.ifname).Deprecated) == 0 })
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // TestMain runs the tests on a node of their own.
@@ -94,7 +95,7 @@ func start(t testing.TB, addrs ...string) *Responder {
 // listens waits until an interface has a socket, or has none.
 func listens(t testing.TB, r *Responder, name string, want bool) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("a socket on %s: %t", name, want), func() bool {
+	wait.For(t, fmt.Sprintf("a socket on %s: %t", name, want), func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		l := r.listeners[name]
@@ -104,16 +105,6 @@ func listens(t testing.TB, r *Responder, name string, want bool) {
 
 // patience limits each wait. It is long, for busy machines.
 const patience = time.Minute
-
-func eventually(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatalf("waited %v for: %s", patience, what)
-}
 
 func parsed(addrs ...string) map[netip.Addr]struct{} {
 	out := map[netip.Addr]struct{}{}

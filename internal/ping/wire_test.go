@@ -20,6 +20,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/docs/page"
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestPing(t *testing.T) {
@@ -74,14 +75,14 @@ func TestOnlyServedAddressesAreAnswered(t *testing.T) {
 		bound.Flags = unix.IFA_F_NODAD
 		check(t, netlink.AddrAdd(l, bound))
 		defer func() { _ = netlink.AddrDel(l, bound) }() // already deleted if the test succeeds
-		eventually(t, a+" is a local address", func() bool { return routeType(bound.IP) == unix.RTN_LOCAL })
+		wait.For(t, a+" is a local address", func() bool { return routeType(bound.IP) == unix.RTN_LOCAL })
 	}
 	expect("while the kernel answers because an interface has it", 1)
 	for _, a := range []string{near4 + "/32", near6 + "/128"} {
 		bound, err := netlink.ParseAddr(a)
 		check(t, err)
 		check(t, netlink.AddrDel(l, bound))
-		eventually(t, a+" is not a local address", func() bool { return routeType(bound.IP) != unix.RTN_LOCAL })
+		wait.For(t, a+" is not a local address", func() bool { return routeType(bound.IP) != unix.RTN_LOCAL })
 	}
 	expect("after its removal from the interface", 1)
 

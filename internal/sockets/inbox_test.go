@@ -1,11 +1,13 @@
 package sockets
 
 import (
+	"fmt"
 	"net"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestMessageIsUnreadUntilItWasHandled(t *testing.T) {
@@ -20,11 +22,7 @@ func TestMessageIsUnreadUntilItWasHandled(t *testing.T) {
 	inbox := NewInbox(raw)
 	becomes := func(want bool, when string) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); inbox.Unread() != want; time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%s, Unread does not return %t", when, want)
-			}
-		}
+		wait.For(t, fmt.Sprintf("%s, Unread returns %t", when, want), func() bool { return inbox.Unread() == want })
 	}
 	buf := make([]byte, 10)
 	next := inbox.Receiver(func(fd int) error {

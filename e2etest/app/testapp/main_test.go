@@ -18,6 +18,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // timeout limits every wait. It is much longer than any of them takes.
@@ -287,11 +288,7 @@ func TestTerminatingPodServesButIsNotReady(t *testing.T) {
 	}
 	began := time.Now()
 	r.terminate()
-	for deadline := time.Now().Add(timeout); r.ready(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("still ready")
-		}
-	}
+	wait.AtMost(t, timeout, "it is no longer ready", func() bool { return !r.ready() })
 	if status, _ := get(t, r.url("/readyz")); status != 503 {
 		t.Errorf("/readyz %d while terminating", status)
 	}

@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // Domain is the DNS domain that the servers name.
@@ -85,7 +85,7 @@ func (s *Server) Start(ctx context.Context) error {
 	s.cmd = cmd
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return install.Until(ctx, func() error {
+	return wait.Until(ctx, func() error {
 		if lines := s.Log()[before:]; !strings.Contains(lines, ready) {
 			return fmt.Errorf("the DHCP server has not started: %s", lines)
 		}

@@ -1,6 +1,8 @@
 package bfd
 
 import (
+	"context"
+	"fmt"
 	"net/netip"
 	"os"
 	"runtime"
@@ -16,6 +18,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // TestMain runs the tests on a node of their own.
@@ -109,25 +112,25 @@ func watchIn(t testing.TB, prepare func()) *watcher {
 // agrees waits until both sides of a session use this interval, with the tests' multiplier.
 func (w *watcher) agrees(t *testing.T, d daemon, peer netip.Addr, interval time.Duration) {
 	t.Helper()
-	var now Status
-	for deadline := time.Now().Add(10 * time.Second); now.State != Up || now.Interval != interval || now.DetectionTime != multiplier*interval; time.Sleep(time.Millisecond) {
-		if now, _ = w.State(peer); time.Now().After(deadline) {
+	wait.Within(t, 10*time.Second, func(context.Context) error {
+		if now, _ := w.State(peer); now.State != Up || now.Interval != interval || now.DetectionTime != multiplier*interval {
 			state, details := d.sees()
-			t.Fatalf("waited 10 s for %v to negotiate %v: %+v; the router sees %s, %s", peer, interval, now, state, details)
+			return fmt.Errorf("%v has not negotiated %v: %+v; the router sees %s, %s", peer, interval, now, state, details)
 		}
-	}
+		return nil
+	})
 }
 
 // is waits until the session with a peer is in a state, and returns its status.
 func (w *watcher) is(peer netip.Addr, want State) Status {
 	w.t.Helper()
 	var s Status
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if s, _ = w.State(peer); s.State == want {
-			return s
+	wait.Within(w.t, 10*time.Second, func(context.Context) error {
+		if s, _ = w.State(peer); s.State != want {
+			return fmt.Errorf("the session with %v has the status %+v, want %v", peer, s, want)
 		}
-	}
-	w.t.Fatalf("waited 10 s for the session with %v to be %v; its status is %+v", peer, want, s)
+		return nil
+	})
 	return s
 }
 
@@ -135,17 +138,15 @@ func (w *watcher) is(peer netip.Addr, want State) Status {
 func (w *watcher) reported(want ...State) []Change {
 	w.t.Helper()
 	var got []Change
-	for deadline := time.Now().Add(10 * time.Second); len(got) < len(want) && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	wait.Within(w.t, 10*time.Second, func(context.Context) error {
 		w.mu.Lock()
-		got = slices.Clone(w.changes)
-		w.mu.Unlock()
-	}
-	if !slices.EqualFunc(got, want, func(c Change, s State) bool { return c.State == s }) {
-		w.t.Fatalf("reported %+v in 10 s, want %v", got, want)
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.changes = w.changes[len(got):]
+		defer w.mu.Unlock()
+		if !slices.EqualFunc(w.changes, want, func(c Change, s State) bool { return c.State == s }) {
+			return fmt.Errorf("reported %+v, want %v", w.changes, want)
+		}
+		got, w.changes = w.changes, nil
+		return nil
+	})
 	return got
 }
 
@@ -195,17 +196,6 @@ func (c Change) failed(t testing.TB, silent time.Time) {
 	if took := c.Time.Sub(silent); took < multiplier*quick/2 || took > multiplier*quick+slack || c.Diagnostic != DetectionTimeExpired {
 		t.Errorf("%v is down after %v with %v, want %v with %v", c.Peer, took, c.Diagnostic, multiplier*quick, DetectionTimeExpired)
 	}
-}
-
-func eventually(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	const patience = time.Minute // for a busy machine
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatalf("waited %v for: %s", patience, what)
 }
 
 func check(t testing.TB, err error) {

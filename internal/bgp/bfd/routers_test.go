@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/parts"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 // daemon is another implementation of BFD, at the router's end of the link. It has a session with each of the node's
@@ -57,7 +58,7 @@ func TestRouters(t *testing.T) {
 			t.Log("the node's interval becomes slower: the router answers the poll")
 			here.Set(wanted(150 * time.Millisecond))
 			agreed(150 * time.Millisecond)
-			eventually(t, "the router uses the node's interval", func() bool {
+			wait.For(t, "the router uses the node's interval", func() bool {
 				_, details := d.sees()
 				return strings.Contains(details, "150")
 			})
@@ -85,7 +86,7 @@ func TestRouters(t *testing.T) {
 			d.start(quick)
 			here.reported(Up, Up, Up)
 			check(t, here.Close())
-			eventually(t, "the router reports the end of the session", func() bool {
+			wait.For(t, "the router reports the end of the session", func() bool {
 				state, details := d.sees()
 				return state == "down" && !strings.Contains(details, "expired")
 			})
@@ -172,7 +173,7 @@ func (f *frr) start(interval time.Duration) {
 		" peer fe80::1 local-address fe80::2 interface rt\n"+pace+" !\n")
 	for _, daemon := range []string{"zebra", "bfdd"} {
 		f.run(f.program.Command(f.dir, daemon))
-		eventually(f.r.T, daemon+" answers", func() bool {
+		wait.For(f.r.T, daemon+" answers", func() bool {
 			_, err := parts.AskFRR(f.dir, daemon, "show version")
 			return err == nil
 		})

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/wait"
 )
 
 func TestTwoMonitors(t *testing.T) {
@@ -31,7 +32,7 @@ func TestTwoMonitors(t *testing.T) {
 			here.reported(Up)
 			there.reported(Up)
 			s := here.is(c.here.Peer, Up)
-			eventually(t, "both agree on the fast interval", func() bool {
+			wait.For(t, "both agree on the fast interval", func() bool {
 				s, _ = here.State(c.here.Peer)
 				return s.Interval == quick && s.DetectionTime == multiplier*quick
 			})
@@ -68,7 +69,7 @@ func TestSetChangesOnlyTheDifference(t *testing.T) {
 
 	t.Log("one profile becomes slower, and the other session is removed")
 	here.Set([]Session{{Peer: router4, Profile: every(200 * time.Millisecond)}})
-	eventually(t, "the interval of both sides changes", func() bool {
+	wait.For(t, "the interval of both sides changes", func() bool {
 		ours, _ := here.State(router4)
 		theirs, _ := there.State(node4)
 		return ours.Interval == 200*time.Millisecond && theirs.Interval == 200*time.Millisecond
@@ -121,7 +122,7 @@ func TestPacketsWithTooLowATTLAreDropped(t *testing.T) {
 	}
 	send(Session{Peer: node4, Local: router4}, 254)
 	send(Session{Peer: node6, Local: router6, Multihop: true}, 253)
-	eventually(t, "two packets dropped", func() bool { return here.metric("herald_bfd_packets_dropped_total", "ttl") == 2 })
+	wait.For(t, "two packets dropped", func() bool { return here.metric("herald_bfd_packets_dropped_total", "ttl") == 2 })
 	here.is(router4, Down)
 	here.is(router6, Down)
 	send(Session{Peer: node4, Local: router4}, 255)
@@ -140,7 +141,7 @@ func TestStatusReportsErrorsUntilTheyAreOver(t *testing.T) {
 	check(t, err)
 	here.Set([]Session{{Peer: router4, Profile: every(quick)}})
 	if s, _ := here.State(router4); s.Err == nil {
-		eventually(t, "the status says that the port is in use", func() bool { s, _ = here.State(router4); return s.Err != nil })
+		wait.For(t, "the status says that the port is in use", func() bool { s, _ = here.State(router4); return s.Err != nil })
 	} else if !strings.Contains(s.Err.Error(), "3784") {
 		t.Errorf("the status says %q", s.Err)
 	}
@@ -152,7 +153,7 @@ func TestStatusReportsErrorsUntilTheyAreOver(t *testing.T) {
 
 	t.Log("an interface that does not exist yet")
 	here.Set([]Session{{Peer: netip.MustParseAddr("fe80::2%later"), Profile: every(quick)}})
-	eventually(t, "the status says that the interface is missing", func() bool {
+	wait.For(t, "the status says that the interface is missing", func() bool {
 		s, _ := here.State(netip.MustParseAddr("fe80::2%later"))
 		return s.Err != nil && strings.Contains(s.Err.Error(), "later")
 	})

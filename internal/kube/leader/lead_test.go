@@ -15,6 +15,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/kube/leader"
@@ -63,16 +64,6 @@ func start(t *testing.T, api *kubetest.API, identity string, leaders *atomic.Int
 	return c
 }
 
-// within waits until condition returns true, for at most this time.
-func within(t *testing.T, most time.Duration, what string, condition func() bool) {
-	t.Helper()
-	for begin := time.Now(); !condition(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(begin) > most {
-			t.Fatalf("after %v still waiting for this: %s", most, what)
-		}
-	}
-}
-
 // end stops candidates and reports their errors.
 func end(t *testing.T, candidates ...*candidate) {
 	t.Helper()
@@ -112,14 +103,14 @@ func TestNextLeaderWaitsUntilPreviousHasFinished(t *testing.T) {
 		var leaders atomic.Int32
 		const longer = 25 * time.Second // longer than the Lease lasts without a renewal
 		a := start(t, api, "candidate-a", &leaders, longer)
-		within(t, takesOver, "a leads", a.leads.Load)
+		wait.AtMost(t, takesOver, "a leads", a.leads.Load)
 		b := start(t, api, "candidate-b", &leaders, 0)
 		begin := time.Now()
 		end(t, a)
 		if took := time.Since(begin); took < longer {
 			t.Errorf("a has returned after %v, before its work", took)
 		}
-		within(t, takesOver, "b leads", b.leads.Load)
+		wait.AtMost(t, takesOver, "b leads", b.leads.Load)
 		end(t, b)
 	})
 }
@@ -129,10 +120,10 @@ func TestLeaderWithoutRenewalStopsBeforeNextLeads(t *testing.T) {
 		api := kubetest.InMemory(t)
 		var leaders atomic.Int32
 		a := start(t, api, "candidate-a", &leaders, time.Hour) // its last request hangs
-		within(t, takesOver, "a leads", a.leads.Load)
+		wait.AtMost(t, takesOver, "a leads", a.leads.Load)
 		b := start(t, api, "candidate-b", &leaders, 0)
 		refuse(t, api, a)
-		within(t, 20*time.Second, "b leads", b.leads.Load)
+		wait.AtMost(t, 20*time.Second, "b leads", b.leads.Load)
 		end(t, a, b)
 	})
 }
@@ -143,7 +134,7 @@ func TestFormerLeaderDoesNotTakeLeaseBack(t *testing.T) {
 		api := kubetest.InMemory(t)
 		var leaders atomic.Int32
 		a := start(t, api, "candidate-a", &leaders, 0)
-		within(t, takesOver, "a leads", a.leads.Load)
+		wait.AtMost(t, takesOver, "a leads", a.leads.Load)
 		b := start(t, api, "candidate-b", &leaders, 0)
 		api.Fault(func(r *http.Request) int {
 			for r.UserAgent() == a.identity && b.terms.Load() == 0 {
@@ -151,7 +142,7 @@ func TestFormerLeaderDoesNotTakeLeaseBack(t *testing.T) {
 			}
 			return 0
 		})
-		within(t, 20*time.Second, "b leads", b.leads.Load)
+		wait.AtMost(t, 20*time.Second, "b leads", b.leads.Load)
 		time.Sleep(time.Minute)
 		if a.terms.Load() != 1 || b.terms.Load() != 1 {
 			t.Errorf("a led %d times and b %d times, want once each", a.terms.Load(), b.terms.Load())
@@ -165,11 +156,11 @@ func TestLeaderLeadsAgainAfterOutage(t *testing.T) {
 		api := kubetest.InMemory(t)
 		var leaders atomic.Int32
 		a := start(t, api, "candidate-a", &leaders, 0)
-		within(t, takesOver, "a leads", a.leads.Load)
+		wait.AtMost(t, takesOver, "a leads", a.leads.Load)
 		refuse(t, api, a)
-		within(t, 9*time.Second, "a stops", func() bool { return !a.leads.Load() })
+		wait.AtMost(t, 9*time.Second, "a stops", func() bool { return !a.leads.Load() })
 		api.Fault(nil)
-		within(t, 15*time.Second, "a leads again", func() bool { return a.leads.Load() && a.terms.Load() == 2 })
+		wait.AtMost(t, 15*time.Second, "a leads again", func() bool { return a.leads.Load() && a.terms.Load() == 2 })
 		end(t, a)
 	})
 }
@@ -208,7 +199,7 @@ func TestLeaseIsCompatibleWithClientGo(t *testing.T) {
 		if a.terms.Load() > 0 {
 			t.Error("a leads while the old controller may")
 		}
-		within(t, 2*takesOver, "a leads", a.leads.Load)
+		wait.AtMost(t, 2*takesOver, "a leads", a.leads.Load)
 		took := time.Now()
 
 		expect := func(holder string, lasts int32) {

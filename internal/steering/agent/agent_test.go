@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -151,15 +152,6 @@ func TestKernelThatLacksAnOptionIsLeftAlone(t *testing.T) {
 	})
 }
 
-func eventually(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("after 10 s still waiting: %s", what)
-		}
-	}
-}
-
 func TestClientAndServer(t *testing.T) {
 	leaveTime = 100 * time.Millisecond
 	defer func() { leaveTime = 8 * time.Second }()
@@ -187,14 +179,14 @@ func TestClientAndServer(t *testing.T) {
 
 	table := steering.Table{Self: "n1", Nodes: []string{"n1", "n2"}, Addresses: map[netip.Addr]string{netip.MustParseAddr("192.0.2.1"): steering.EntryNode}}
 	c.Steer(table)
-	eventually(t, "the kernel steers", func() bool { return c.Status().Steers() })
+	wait.AtMost(t, 10*time.Second, "the kernel steers", func() bool { return c.Status().Steers() })
 	if got, _ := k.last(); !reflect.DeepEqual(got, table) {
 		t.Errorf("the kernel received %+v, want %+v", got, table)
 	}
 	c.Steer(table)
 	table.Nodes = append(table.Nodes, "n3")
 	c.Steer(table)
-	eventually(t, "a change arrives", func() bool { got, _ := k.last(); return len(got.Nodes) == 3 })
+	wait.AtMost(t, 10*time.Second, "a change arrives", func() bool { got, _ := k.last(); return len(got.Nodes) == 3 })
 	if _, n := k.last(); n != 2 {
 		t.Errorf("%d tables were applied, want 2: the second one was the same as the first", n)
 	}
@@ -204,37 +196,37 @@ func TestClientAndServer(t *testing.T) {
 	}
 	table.Return.Interfaces = []string{"eth0", "eth1"}
 	c.Steer(table)
-	eventually(t, "answers leave by the way that the requests came", returned(steering.Returned{Interfaces: []string{"eth0", "eth1"}}))
+	wait.AtMost(t, 10*time.Second, "answers leave by the way that the requests came", returned(steering.Returned{Interfaces: []string{"eth0", "eth1"}}))
 	table.Return.Interfaces = []string{"full0"}
 	c.Steer(table)
 	noMemory := steering.Fault{Reason: v1beta1.ReasonPacketFilterNotChanged, Message: "no memory"}
-	eventually(t, "answers follow the routes", returned(steering.Returned{Fault: noMemory}))
+	wait.AtMost(t, 10*time.Second, "answers follow the routes", returned(steering.Returned{Fault: noMemory}))
 
 	if c.Status().Counted {
 		t.Error("connections are counted without a call of Count")
 	}
 	c.Count(true)
-	eventually(t, "connections are counted", func() bool { return c.Status().Counted && c.Status().Connections == 5 })
+	wait.AtMost(t, 10*time.Second, "connections are counted", func() bool { return c.Status().Counted && c.Status().Connections == 5 })
 	k.mu.Lock()
 	k.flushed = true
 	k.mu.Unlock()
 	c.Count(false)
-	eventually(t, "the missing rules of kube-proxy are reported", func() bool { return c.Status().Flushed })
-	eventually(t, "connections are no longer counted", func() bool { return !c.Status().Counted })
+	wait.AtMost(t, 10*time.Second, "the missing rules of kube-proxy are reported", func() bool { return c.Status().Flushed })
+	wait.AtMost(t, 10*time.Second, "connections are no longer counted", func() bool { return !c.Status().Counted })
 
 	// The server is restarted, and receives the Table again.
 	stop()
 	defer serve()()
-	eventually(t, "the new server applies the Table", func() bool { _, n := k.last(); return n == 5 })
+	wait.AtMost(t, 10*time.Second, "the new server applies the Table", func() bool { _, n := k.last(); return n == 5 })
 
 	k.mu.Lock()
 	k.fails = errors.New("no such module")
 	k.mu.Unlock()
 	c.Count(true) // this also renews the rules
-	eventually(t, "the Table is applied again after Renew has failed", func() bool { _, n := k.last(); return n > 5 })
+	wait.AtMost(t, 10*time.Second, "the Table is applied again after Renew has failed", func() bool { _, n := k.last(); return n > 5 })
 	table.Nodes = append(table.Nodes, "n4")
 	c.Steer(table)
-	eventually(t, "the kernel's error is reported", func() bool {
+	wait.AtMost(t, 10*time.Second, "the kernel's error is reported", func() bool {
 		s := c.Status()
 		return s.Phase == steering.Refusing && s.Fault.Message == "no such module"
 	})
@@ -253,11 +245,11 @@ func TestServerLeavesAfterItsSpeaker(t *testing.T) {
 		var running sync.WaitGroup
 		running.Go(func() { c.Run(speaks) })
 		c.Steer(steering.Table{Self: "n1"})
-		eventually(t, "the kernel steers", func() bool { return c.Status().Steers() })
+		wait.AtMost(t, 10*time.Second, "the kernel steers", func() bool { return c.Status().Steers() })
 
 		stop()
 		c.Steer(steering.Table{Self: "n1", Nodes: []string{"n1"}})
-		eventually(t, "a change arrives after the server was stopped", func() bool { _, n := k.last(); return n == 2 })
+		wait.AtMost(t, 10*time.Second, "a change arrives after the server was stopped", func() bool { _, n := k.last(); return n == 2 })
 		if last {
 			c.Remove(t.Context())
 		}
@@ -295,7 +287,7 @@ func TestOnlyAnswersAreSent(t *testing.T) {
 	k := &kernel{off: true}
 	c := connected(t, k)
 	c.Steer(steering.Table{Self: "n1", Return: steering.Return{Interfaces: []string{"eth0"}}})
-	eventually(t, "the kernel has the table", func() bool { return len(c.Status().Returned.Interfaces) == 1 })
+	wait.AtMost(t, 10*time.Second, "the kernel has the table", func() bool { return len(c.Status().Returned.Interfaces) == 1 })
 	if _, n := k.last(); n > 0 || c.Status().Fault != disabled {
 		t.Errorf("%d tables were applied, and the node is not ready because of %v, want %v", n, c.Status().Fault, disabled)
 	}
@@ -308,14 +300,14 @@ func TestExitsAreThoseThatTheKernelHas(t *testing.T) {
 	before := map[netip.Addr]steering.Exit{pod: {Address: netip.MustParseAddr("192.0.2.1")}}
 	after := map[netip.Addr]steering.Exit{pod: {Address: netip.MustParseAddr("192.0.2.2")}}
 	c.Steer(steering.Table{Egress: steering.Egress{Pods: before}})
-	eventually(t, "the pod uses the first address", func() bool { return c.Status().Translated(before) == 1 })
+	wait.AtMost(t, 10*time.Second, "the pod uses the first address", func() bool { return c.Status().Translated(before) == 1 })
 	k.change(func() { // the kernel accepts no Table in the meantime
 		c.Steer(steering.Table{Egress: steering.Egress{Pods: after}})
 		if got := c.Status().Exits; !maps.Equal(got, before) {
 			t.Errorf("while the kernel is busy, the pods leave by %v, want %v", got, before)
 		}
 	})
-	eventually(t, "the pod uses the second address", func() bool { return c.Status().Translated(after) == 1 })
+	wait.AtMost(t, 10*time.Second, "the pod uses the second address", func() bool { return c.Status().Translated(after) == 1 })
 }
 
 // The kernel's table can be large. Meanwhile, the agent follows changes, such as the death of a node.
@@ -327,7 +319,7 @@ func TestChangesDoNotWaitForTheUseOfPorts(t *testing.T) {
 		table.Nodes = append(table.Nodes, fmt.Sprint("n", i))
 		table.Egress.Open.Add(100 + i)
 		c.Steer(table)
-		eventually(t, "a change arrives", func() bool { got, _ := k.last(); return len(got.Nodes) == i+1 })
+		wait.AtMost(t, 10*time.Second, "a change arrives", func() bool { got, _ := k.last(); return len(got.Nodes) == i+1 })
 		if i == 0 {
 			k.reading <- struct{}{}
 		}
@@ -338,7 +330,7 @@ func TestChangesDoNotWaitForTheUseOfPorts(t *testing.T) {
 	k.reading <- struct{}{}
 	defer close(k.reading) // the next reading does not end before
 	c.Count(true)          // this also renews the rules
-	eventually(t, "ports are almost used up", func() bool { return c.Status().PortsFull != "" })
+	wait.AtMost(t, 10*time.Second, "ports are almost used up", func() bool { return c.Status().PortsFull != "" })
 	if c.Status().PortsElsewhere != nil {
 		t.Error("ports are known to be free that pods may have used before the last Table")
 	}

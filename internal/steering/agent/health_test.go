@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -244,7 +245,7 @@ func TestContainerThatCannotWriteRulesLogsOnceAndEndsAtOnce(t *testing.T) {
 	go c.Run(t.Context())
 	for i, peer := range []string{"n2", "n3", "n4"} {
 		c.Steer(tableWith(peer))
-		eventually(t, "the kernel refuses", func() bool { _, n := k.last(); return n > i })
+		wait.AtMost(t, 10*time.Second, "the kernel refuses", func() bool { _, n := k.last(); return n > i })
 	}
 	if err := Ping(t.Context(), "steering.sock"); err != nil {
 		t.Errorf("a restart would not help, but the liveness probe fails: %v", err)
@@ -264,11 +265,11 @@ func TestLivenessProbeFailsWhileARequestHangs(t *testing.T) {
 	k := &kernel{}
 	c := connected(t, k)
 	c.Steer(tableWith("n2"))
-	eventually(t, "the kernel steers", func() bool { return c.Status().Steers() })
+	wait.AtMost(t, 10*time.Second, "the kernel steers", func() bool { return c.Status().Steers() })
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	c.Steer(tableWith("n3"))
-	eventually(t, "the probe fails", func() bool {
+	wait.AtMost(t, 10*time.Second, "the probe fails", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
 		return Ping(ctx, "steering.sock") != nil
