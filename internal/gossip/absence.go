@@ -42,9 +42,10 @@ const (
 // absences are the nodes that have no speaker, or whose speaker has not reported interfaces since it started.
 type absences struct {
 	*state
-	probes map[string]*nodeProbe // by node; in progress or recent
-	byNode map[string]*absence
-	ended  map[string]uint32 // by node, the instance of the last absence that has ended
+	probes  map[string]*nodeProbe // by node; in progress or recent
+	byNode  map[string]*absence
+	ended   map[string]uint32 // by node, the instance of the last absence that has ended
+	stopped bool              // by endAll
 }
 
 type phase int
@@ -248,6 +249,9 @@ func (s *absences) begin(p phase, m record, grace time.Duration) *absence {
 	} else {
 		a.ctx, a.cancel = context.WithTimeout(context.Background(), grace)
 	}
+	if s.stopped {
+		a.cancel()
+	}
 	s.byNode[m.Node] = a
 	s.set(a, p, m)
 	return a
@@ -346,10 +350,12 @@ func (s *absences) expire(a *absence, why string) {
 	level.Warn(s.logger).Log("msg", "member that was away loses its addresses", "peer", node, "reason", why)
 }
 
-// endAll ends all absences. s.mu must not be held.
+// endAll ends all absences, and those that begin later: memberlist reports losses even after its shutdown. s.mu must not
+// be held.
 func (s *absences) endAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.stopped = true
 	for _, a := range s.byNode {
 		s.end(a)
 	}

@@ -54,7 +54,7 @@ func addresses(n int) []netip.Addr {
 func BenchmarkClaims(b *testing.B) {
 	for _, size := range []int{3, 7, 30} {
 		b.Run(fmt.Sprintf("members=%d", size), func(b *testing.B) {
-			ms := newNetwork(b).ring(size, nil)
+			ms := newLoopback(b).ring(size, nil)
 			addrs := addresses(1000)
 			var took []time.Duration
 			epoch := uint64(0)
@@ -88,7 +88,7 @@ func BenchmarkFailureDetection(b *testing.B) {
 		b.Run(fmt.Sprintf("members=%d", size), func(b *testing.B) {
 			var took []time.Duration
 			for b.Loop() {
-				ms := newNetwork(b).ring(size, nil)
+				ms := newLoopback(b).ring(size, nil)
 				reportInterfaces(b, ms)
 				time.Sleep(time.Duration(rand.N(100)) * time.Millisecond)
 				start := time.Now()
@@ -112,7 +112,7 @@ func BenchmarkFailureDetection(b *testing.B) {
 func BenchmarkHealth(b *testing.B) {
 	for _, size := range []int{3, 7} {
 		b.Run(fmt.Sprintf("members=%d", size), func(b *testing.B) {
-			ms := newNetwork(b).ring(size, nil)
+			ms := newLoopback(b).ring(size, nil)
 			var h Health
 			for i := range 40 {
 				h.Interfaces = append(h.Interfaces, vlan(i))
@@ -139,7 +139,7 @@ func BenchmarkHealth(b *testing.B) {
 // This counts live members that are considered dead while all cores are overloaded. Use -benchtime for longer runs.
 func BenchmarkFalseAlarms(b *testing.B) {
 	const size = 5
-	ms := newNetwork(b).ring(size, nil)
+	ms := newLoopback(b).ring(size, nil)
 	reportInterfaces(b, ms)
 	for range 2 * runtime.NumCPU() {
 		busy := exec.CommandContext(b.Context(), "sh", "-c", `while kill -0 "$1"; do :; done`, "sh", strconv.Itoa(os.Getpid())) // ends with this process
@@ -189,7 +189,7 @@ func BenchmarkIdle(b *testing.B) {
 	for _, tc := range []struct{ size, claims int }{{5, 0}, {5, 10000}, {30, 0}} {
 		b.Run(fmt.Sprintf("members=%d/claims=%d", tc.size, tc.claims), func(b *testing.B) {
 			size, claims := tc.size, tc.claims
-			ms := newNetwork(b).ring(size, nil)
+			ms := newLoopback(b).ring(size, nil)
 			var mine []Claim
 			for _, addr := range addresses(claims) {
 				mine = append(mine, claimOf(addr, "n00", 1))

@@ -1,14 +1,11 @@
 package gossip
 
 import (
-	"net"
 	"net/netip"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
-
-	"heraldlb.io/herald/e2etest/wait"
+	"heraldlb.io/herald/e2etest/virtual"
 )
 
 func TestDifferentDigestsLeadToExchanges(t *testing.T) {
@@ -59,49 +56,37 @@ func TestEqualDigestOfAnotherMemberHidesNoDifference(t *testing.T) {
 
 // All packets with a claim were lost.
 func TestMissedClaimsArriveSoon(t *testing.T) {
-	ms := newNetwork(t).three()
-	ms[0].claims.merge(claimOf(vip, "n1", 7))
-	start := time.Now()
-	for _, m := range ms[1:] {
-		until(t, m, "it has the claim", func([]Member) bool { return held(m.claims) == vip.String()+":n1@7 " })
-		if got := m.TakeClaims(); len(got) != 1 || got[0] != claimOf(vip, "n1", 7) {
-			t.Errorf("%s: TakeClaims returns %v", m.peer.Node, got)
+	virtual.Test(t, func(t *testing.T) {
+		ms := newNetwork(t).three()
+		ms[0].claims.merge(claimOf(vip, "n1", 7))
+		start := time.Now()
+		for _, m := range ms[1:] {
+			until(t, m, "it has the claim", func([]Member) bool { return held(m.claims) == vip.String()+":n1@7 " })
+			if got := m.TakeClaims(); len(got) != 1 || got[0] != claimOf(vip, "n1", 7) {
+				t.Errorf("%s: TakeClaims returns %v", m.peer.Node, got)
+			}
 		}
-	}
-	if took := time.Since(start); took > 3*time.Second {
-		t.Errorf("it took %v, usual are 0.3 s", took)
-	}
+		if took := time.Since(start); took > 3*time.Second {
+			t.Errorf("it took %v, usual are 0.3 s", took)
+		}
+	})
 }
 
 func TestClaimsAreMergedAfterAPartition(t *testing.T) {
-	n := newNetwork(t)
-	ms := n.three()
-	n.partition(ms[:1], ms[1:])
-	sees(t, ms[0], "n1")
-	sees(t, ms[1], "n2 n3")
-	other := netip.MustParseAddr("2001:db8::51") // n1 wins this one too
-	ms[0].Claim([]Claim{claimOf(vip, "n1", 2), claimOf(other, "n1", 5)})
-	ms[1].Claim([]Claim{claimOf(vip, "n2", 3), claimOf(other, "n2", 5)})
-	n.heal()
-	for _, m := range ms {
-		until(t, m, "it has the highest claims", func([]Member) bool {
-			return held(m.claims) == other.String()+":n1@5 "+vip.String()+":n2@3 "
-		})
-	}
-}
-
-func TestPacketsWithOtherLabelsAreCounted(t *testing.T) {
-	m := newNetwork(t).start("n1", nil)
-	conn, err := net.Dial("udp", m.peer.Addr.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	for _, b := range []string{"\xf4\x05other and more", "\xf4\xffx", "no label", "\xf4\x04test"} {
-		if _, err := conn.Write([]byte(b)); err != nil {
-			t.Fatal(err)
+	virtual.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		ms := n.three()
+		n.partition(ms[:1], ms[1:])
+		sees(t, ms[0], "n1")
+		sees(t, ms[1], "n2 n3")
+		other := netip.MustParseAddr("2001:db8::51") // n1 wins this one too
+		ms[0].Claim([]Claim{claimOf(vip, "n1", 2), claimOf(other, "n1", 5)})
+		ms[1].Claim([]Claim{claimOf(vip, "n2", 3), claimOf(other, "n2", 5)})
+		n.heal()
+		for _, m := range ms {
+			until(t, m, "it has the highest claims", func([]Member) bool {
+				return held(m.claims) == other.String()+":n1@5 "+vip.String()+":n2@3 "
+			})
 		}
-	}
-	counted := func() float64 { return testutil.ToFloat64(m.metrics.rejected.WithLabelValues("label")) }
-	wait.For(t, "four packets are counted", func() bool { return counted() >= 4 })
+	})
 }

@@ -27,10 +27,12 @@ const patience = time.Minute
 
 const secret = "0123456789abcdef0123456789abcdef"
 
-// testNetwork connects members on loopback addresses. Tests can cut its links.
+// testNetwork connects members. Tests can cut its links.
 type testNetwork struct {
-	t    testing.TB
-	next byte
+	t       testing.TB
+	next    byte
+	listen  func(netip.AddrPort, *Ring) (listener, error)
+	answers func(time.Duration, ...netip.AddrPort) bool
 
 	mu  sync.Mutex
 	cut map[[2]netip.Addr]bool
@@ -38,8 +40,26 @@ type testNetwork struct {
 	largest atomic.Int64 // size of the largest packet, in bytes
 }
 
+// newNetwork returns a network in memory, for tests in virtual time.
 func newNetwork(t testing.TB) *testNetwork {
-	return &testNetwork{t: t, cut: map[[2]netip.Addr]bool{}}
+	return &testNetwork{t: t, listen: new(memory).listen, answers: always, cut: map[[2]netip.Addr]bool{}}
+}
+
+// newLoopback returns a network of sockets on loopback addresses.
+func newLoopback(t testing.TB) *testNetwork {
+	return &testNetwork{t: t, listen: listen, answers: probe.Answers, cut: map[[2]netip.Addr]bool{}}
+}
+
+// wrap changes the listener of a member.
+func wrap(c *Config, with func(listener) listener) {
+	inner := c.listen
+	c.listen = func(bind netip.AddrPort, r *Ring) (listener, error) {
+		l, err := inner(bind, r)
+		if err != nil {
+			return nil, err
+		}
+		return with(l), nil
+	}
 }
 
 type member struct {
@@ -67,17 +87,17 @@ func (n *testNetwork) startAt(node string, bind netip.AddrPort, change func(*Con
 		n.t.Fatal(err)
 	}
 	link := &link{network: n, addr: addr}
-	cfg := Config{Node: node, Bind: bind, Secret: SecretFile(key), Label: "test"}
-	cfg.transport = func(t memberlist.NodeAwareTransport, _ int) memberlist.NodeAwareTransport {
-		link.NodeAwareTransport = t
+	cfg := Config{Node: node, Bind: bind, Secret: SecretFile(key), Label: "test", listen: n.listen}
+	wrap(&cfg, func(l listener) listener {
+		link.listener = l
 		return link
-	}
+	})
 	cfg.answers = func(within time.Duration, to ...netip.AddrPort) bool {
 		if !n.connected(addr, to[0].String()) {
 			time.Sleep(within)
 			return false
 		}
-		return probe.Answers(within, to...)
+		return n.answers(within, to...)
 	}
 	if change != nil {
 		change(&cfg)
@@ -135,7 +155,7 @@ func (n *testNetwork) connected(from netip.Addr, to string) bool {
 
 // link drops packets while it is cut or after its process was killed.
 type link struct {
-	memberlist.NodeAwareTransport
+	listener
 	network *testNetwork
 	addr    netip.Addr
 	killed  atomic.Bool
@@ -149,7 +169,7 @@ func (l *link) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error)
 	if !l.carries(a.Addr) {
 		return time.Now(), nil
 	}
-	return l.NodeAwareTransport.WriteToAddress(b, a)
+	return l.listener.WriteToAddress(b, a)
 }
 
 func (l *link) DialAddressTimeout(a memberlist.Address, d time.Duration) (net.Conn, error) {
@@ -157,7 +177,7 @@ func (l *link) DialAddressTimeout(a memberlist.Address, d time.Duration) (net.Co
 		time.Sleep(d)
 		return nil, errors.New("cut")
 	}
-	return l.NodeAwareTransport.DialAddressTimeout(a, d)
+	return l.listener.DialAddressTimeout(a, d)
 }
 
 func names(m *member) string {

@@ -53,8 +53,8 @@ type Config struct {
 	RestartGrace time.Duration
 	// Detection selects how soon a member is considered dead; empty means [DetectFast].
 	Detection Detection
-	// transport wraps the real transport, which listens on port. Tests set it.
-	transport func(t memberlist.NodeAwareTransport, port int) memberlist.NodeAwareTransport
+	// listen replaces the function of this name in tests.
+	listen func(netip.AddrPort, *Ring) (listener, error)
 	// answers replaces [probe.Answers] in tests.
 	answers func(within time.Duration, ports ...netip.AddrPort) bool
 	// contact replaces the connection to a member in tests without a network.
@@ -88,6 +88,9 @@ type Ring struct {
 // New returns a member that joins when Run is called.
 func New(cfg Config, logger log.Logger, reg prometheus.Registerer) *Ring {
 	cfg.RestartGrace = cmp.Or(cfg.RestartGrace, DefaultRestartGrace)
+	if cfg.listen == nil {
+		cfg.listen = listen
+	}
 	if cfg.answers == nil {
 		cfg.answers = probe.Answers
 	}
@@ -295,11 +298,11 @@ func (r *Ring) create() (*memberlist.Memberlist, error) {
 		return nil, err
 	}
 	r.sealed = &seal{keys: r.keys.ring, label: labelPrefix(r.cfg.Label)}
-	listener, err := listen(r.cfg.Bind, r)
+	listener, err := r.cfg.listen(r.cfg.Bind, r)
 	if err != nil {
 		return nil, fmt.Errorf("gossip on %s: %w (another address or port: --gossip-bind)", r.cfg.Bind, err)
 	}
-	r.membership.unread = listener.inbox.Unread
+	r.membership.unread = listener.unread
 	c := r.tuning.config()
 	c.Name = r.cfg.Node
 	c.Label = r.cfg.Label
@@ -310,12 +313,8 @@ func (r *Ring) create() (*memberlist.Memberlist, error) {
 	c.Events = r.membership
 	c.Ping = delegate{r}
 	c.Logger = stdlog.New(log.NewStdlibAdapter(level.Debug(r.logger)), "", 0) // membership logs what matters
-	var network memberlist.NodeAwareTransport = listener
-	if r.cfg.transport != nil {
-		network = r.cfg.transport(network, listener.port())
-	}
-	r.sealed.out = network
-	c.Transport = dialObserver{network, r}
+	r.sealed.out = listener
+	c.Transport = dialObserver{listener, r}
 	ml, err := memberlist.Create(c)
 	if err != nil {
 		listener.Shutdown()

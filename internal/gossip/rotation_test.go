@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"heraldlb.io/herald/e2etest/virtual"
 )
 
 func TestSecrets(t *testing.T) {
@@ -114,24 +116,26 @@ func TestKeyRotation(t *testing.T) {
 
 // The secret is edited in three steps. In each, one member has read the change and the other has not.
 func TestMembersStayConnectedDuringAKeyRotation(t *testing.T) {
-	other := strings.Repeat("another ", 3)
-	for _, pair := range [][2]string{
-		{secret, secret + "\n" + other},
-		{secret + "\n" + other, other + "\n" + secret},
-		{other + "\n" + secret, other},
-	} {
-		n := newNetwork(t)
-		var ms []*member
-		for i, s := range pair {
-			ms = append(ms, n.start(fmt.Sprintf("n%d", i+1), func(c *Config) {
-				c.Secret = func() ([]byte, error) { return []byte(s), nil }
-			}))
+	virtual.Test(t, func(t *testing.T) {
+		other := strings.Repeat("another ", 3)
+		for _, pair := range [][2]string{
+			{secret, secret + "\n" + other},
+			{secret + "\n" + other, other + "\n" + secret},
+			{other + "\n" + secret, other},
+		} {
+			n := newNetwork(t)
+			var ms []*member
+			for i, s := range pair {
+				ms = append(ms, n.start(fmt.Sprintf("n%d", i+1), func(c *Config) {
+					c.Secret = func() ([]byte, error) { return []byte(s), nil }
+				}))
+			}
+			for _, m := range ms {
+				m.Want([]Peer{ms[0].peer, ms[1].peer})
+			}
+			for _, m := range ms {
+				sees(t, m, "n1 n2")
+			}
 		}
-		for _, m := range ms {
-			m.Want([]Peer{ms[0].peer, ms[1].peer})
-		}
-		for _, m := range ms {
-			sees(t, m, "n1 n2")
-		}
-	}
+	})
 }

@@ -31,7 +31,17 @@ const (
 	labelHeader = 244
 )
 
-// transport is the gossip port: UDP for packets and TCP for streams, on one address. It replaces memberlist's own
+// listener is the gossip port.
+type listener interface {
+	memberlist.NodeAwareTransport
+	port() int
+	// receive begins to receive. What has arrived before waits until then.
+	receive()
+	// unread reports whether a packet has arrived that was not handled yet.
+	unread() bool
+}
+
+// transport is a listener with sockets: UDP for packets and TCP for streams, on one address. It replaces memberlist's own
 // transport, which allocates 64 KiB for each received packet.
 type transport struct {
 	ring    *Ring
@@ -47,7 +57,13 @@ type transport struct {
 	running sync.WaitGroup
 }
 
-func listen(bind netip.AddrPort, ring *Ring) (*transport, error) {
+func newTransport(ring *Ring) *transport {
+	return &transport{
+		ring: ring, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}),
+	}
+}
+
+func listen(bind netip.AddrPort, ring *Ring) (listener, error) {
 	tcp, udp, err := bindBoth(bind)
 	for try := 1; err != nil && bind.Port() == 0 && try < bindTries; try++ {
 		tcp, udp, err = bindBoth(bind)
@@ -64,14 +80,11 @@ func listen(bind netip.AddrPort, ring *Ring) (*transport, error) {
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close(), udp.Close())
 	}
-	t := &transport{
-		ring: ring, udp: udp, inbox: sockets.NewInbox(raw), out: out, tcp: tcp,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}),
-	}
+	t := newTransport(ring)
+	t.udp, t.inbox, t.out, t.tcp = udp, sockets.NewInbox(raw), out, tcp
 	return t, nil
 }
 
-// receive begins to receive. What has arrived before waits in the kernel.
 func (t *transport) receive() {
 	t.running.Go(t.readPackets)
 	t.running.Go(t.accept)
@@ -104,7 +117,8 @@ func openSender(from netip.Addr) (fd int, err error) {
 	return fd, err
 }
 
-func (t *transport) port() int { return t.tcp.Addr().(*net.TCPAddr).Port }
+func (t *transport) port() int    { return t.tcp.Addr().(*net.TCPAddr).Port }
+func (t *transport) unread() bool { return t.inbox.Unread() }
 
 func (t *transport) readPackets() {
 	buf := make([]byte, 1<<16)
@@ -115,28 +129,28 @@ func (t *transport) readPackets() {
 		return err
 	})
 	for {
-		err, at := next(), time.Now()
-		if err != nil {
-			if t.pause(err) {
-				continue
-			}
+		if err := next(); err == nil {
+			t.handlePacket(buf[:n], from)
+		} else if !t.pause(err) {
 			return
 		}
-		if label := t.ring.sealed.label; n <= len(label) || !bytes.HasPrefix(buf, label) { // memberlist authenticates it later
-			t.ring.metrics.rejected.WithLabelValues("label").Inc()
-			continue
-		}
-		t.ring.udp.received(from.Addr())
-		if b, ok := t.ring.sealed.open(buf[:n]); ok {
-			t.ring.handleMessage(b)
-			continue
-		}
-		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: net.UDPAddrFromAddrPort(from), Timestamp: at}
-		select {
-		case t.packets <- p:
-		case <-t.done:
-			return
-		}
+	}
+}
+
+// handlePacket passes a packet to the ring or to memberlist. The caller can use b again afterwards.
+func (t *transport) handlePacket(b []byte, from netip.AddrPort) {
+	if label := t.ring.sealed.label; len(b) <= len(label) || !bytes.HasPrefix(b, label) { // memberlist authenticates it later
+		t.ring.metrics.rejected.WithLabelValues("label").Inc()
+		return
+	}
+	t.ring.udp.received(from.Addr())
+	if message, ok := t.ring.sealed.open(b); ok {
+		t.ring.handleMessage(message)
+		return
+	}
+	select {
+	case t.packets <- &memberlist.Packet{Buf: bytes.Clone(b), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}:
+	case <-t.done:
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"heraldlb.io/herald/e2etest/virtual"
 )
 
 func TestUDPCheck(t *testing.T) {
@@ -42,22 +44,21 @@ func TestUDPCheck(t *testing.T) {
 }
 
 // tcpOnly is a firewall that drops UDP.
-type tcpOnly struct{ memberlist.NodeAwareTransport }
+type tcpOnly struct{ listener }
 
 func (tcpOnly) WriteToAddress([]byte, memberlist.Address) (time.Time, error) { return time.Now(), nil }
 
 func TestBlockedUDPIsReported(t *testing.T) {
-	n := newNetwork(t)
-	ms := n.ring(3, func(c *Config) {
-		was := c.transport
-		c.transport = func(t memberlist.NodeAwareTransport, port int) memberlist.NodeAwareTransport {
-			return tcpOnly{was(t, port)}
+	virtual.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		ms := n.ring(3, func(c *Config) {
+			wrap(c, func(l listener) listener { return tcpOnly{l} })
+		})
+		until(t, ms[0], "it reports both others", func([]Member) bool {
+			return slices.Equal(ms[0].UDPBlocked(), []string{"n01", "n02"})
+		})
+		if got := testutil.ToFloat64(ms[0].metrics.udpBlocked); got != 2 {
+			t.Errorf("the metric is %v, want 2", got)
 		}
 	})
-	until(t, ms[0], "it reports both others", func([]Member) bool {
-		return slices.Equal(ms[0].UDPBlocked(), []string{"n01", "n02"})
-	})
-	if got := testutil.ToFloat64(ms[0].metrics.udpBlocked); got != 2 {
-		t.Errorf("the metric is %v, want 2", got)
-	}
 }
