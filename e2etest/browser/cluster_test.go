@@ -23,7 +23,7 @@ var serviceNames = []string{"shop/checkout", "shop/catalog", "media/stream", "gi
 // fakeCluster returns an API server with the objects of a cluster. One node is drained, and one BGP session is down. All nodes
 // announce every fourth Service by BGP.
 func fakeCluster(t testing.TB, nodes, services int) *kubetest.API {
-	api := kubetest.New(t)
+	api := kubetest.OnSocket(t)
 	add := func(resource, object string, args ...any) {
 		t.Helper()
 		var obj unstructured.Unstructured

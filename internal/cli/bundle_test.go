@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/internal/kube/kubetest"
 )
 
@@ -40,60 +41,62 @@ func secretive(api *kubetest.API) {
 }
 
 func TestSupportBundleContainsNoSecrets(t *testing.T) {
-	api := cluster(t)
-	secretive(api)
-	path := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	if err := os.WriteFile(path, nil, 0o644); err != nil { // of an earlier run
-		t.Fatal(err)
-	}
-	if got := run(t, api, "support-bundle", "-f", path); got.code != ExitOK {
-		t.Fatalf("exit %d, %s%s", got.code, got.out, got.err)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("others can read the bundle: %v, %v", info.Mode(), err)
-	}
-	zip, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var names []string
-	unpack := tar.NewReader(zip)
-	for {
-		h, err := unpack.Next()
-		if errors.Is(err, io.EOF) {
-			break
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		secretive(api)
+		path := filepath.Join(t.TempDir(), "bundle.tar.gz")
+		if err := os.WriteFile(path, nil, 0o644); err != nil { // of an earlier run
+			t.Fatal(err)
 		}
+		if got := run(t, api, "support-bundle", "-f", path); got.code != ExitOK {
+			t.Fatalf("exit %d, %s%s", got.code, got.out, got.err)
+		}
+		f, err := os.Open(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		data, err := io.ReadAll(unpack)
+		defer f.Close()
+		if info, err := f.Stat(); err != nil || info.Mode().Perm() != 0o600 {
+			t.Errorf("others can read the bundle: %v, %v", info.Mode(), err)
+		}
+		zip, err := gzip.NewReader(f)
 		if err != nil {
 			t.Fatal(err)
 		}
-		names = append(names, h.Name)
-		if bytes.Contains(data, []byte("hunter2")) {
-			t.Errorf("%s contains the password", h.Name)
-		}
-		if h.Name == "herald-support/services.yaml" && !bytes.Contains(data, []byte("192.0.2.100")) {
-			t.Errorf("%s contains no addresses:\n%s", h.Name, data)
-		}
-		for _, setting := range []string{"--log-level=debug", "--gossip-key-file=/keys/gossip", "fast", "/readyz", "example.com/proxy"} {
-			if h.Name == "herald-support/pods.yaml" && !bytes.Contains(data, []byte(setting)) {
-				t.Errorf("%s does not contain %s:\n%s", h.Name, setting, data)
+		var names []string
+		unpack := tar.NewReader(zip)
+		for {
+			h, err := unpack.Next()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			data, err := io.ReadAll(unpack)
+			if err != nil {
+				t.Fatal(err)
+			}
+			names = append(names, h.Name)
+			if bytes.Contains(data, []byte("hunter2")) {
+				t.Errorf("%s contains the password", h.Name)
+			}
+			if h.Name == "herald-support/services.yaml" && !bytes.Contains(data, []byte("192.0.2.100")) {
+				t.Errorf("%s contains no addresses:\n%s", h.Name, data)
+			}
+			for _, setting := range []string{"--log-level=debug", "--gossip-key-file=/keys/gossip", "fast", "/readyz", "example.com/proxy"} {
+				if h.Name == "herald-support/pods.yaml" && !bytes.Contains(data, []byte(setting)) {
+					t.Errorf("%s does not contain %s:\n%s", h.Name, setting, data)
+				}
 			}
 		}
-	}
-	for _, want := range []string{"doctor.yaml", "status.yaml", "configuration.yaml", "speakers.yaml", "services.yaml", "pods.yaml"} {
-		if !slices.Contains(names, "herald-support/"+want) {
-			t.Errorf("no %s among %v", want, names)
+		for _, want := range []string{"doctor.yaml", "status.yaml", "configuration.yaml", "speakers.yaml", "services.yaml", "pods.yaml"} {
+			if !slices.Contains(names, "herald-support/"+want) {
+				t.Errorf("no %s among %v", want, names)
+			}
 		}
-	}
-	if api.Lists("secrets") > 0 {
-		t.Error("Secrets were read")
-	}
+		if api.Lists("secrets") > 0 {
+			t.Error("Secrets were read")
+		}
+	})
 }

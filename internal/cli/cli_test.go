@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/kube/kubetest/apiserver"
@@ -68,23 +69,8 @@ func resourceOf(kind string) string {
 	return strings.ToLower(kind) + "s"
 }
 
-// refusing returns the URL of a port that refuses connections. The test owns the port: it is bound, but does not listen.
-func refusing(t *testing.T) string {
-	t.Helper()
-	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { syscall.Close(socket) })
-	if err := syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		t.Fatal(err)
-	}
-	name, err := syscall.Getsockname(socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf("http://127.0.0.1:%d", name.(*syscall.SockaddrInet4).Port)
-}
+// refusing is a URL at which the network of kubetest refuses connections.
+const refusing = "http://127.0.0.1:2"
 
 // ran is the result of a command.
 type ran struct {
@@ -101,15 +87,26 @@ func run(t *testing.T, api *kubetest.API, args ...string) ran {
 // runInTerminal runs a command in a terminal of a width, or without one.
 func runInTerminal(t *testing.T, width int, api *kubetest.API, args ...string) ran {
 	t.Helper()
-	t.Setenv("KUBECONFIG", os.DevNull)
-	all := []string{"heraldctl"}
-	if api != nil {
-		all = append(all, "--server", api.URL())
-	}
-	all = append(all, args...)
 	var out, errs bytes.Buffer
-	code := Run(t.Context(), Env{Args: all, In: strings.NewReader(""), Out: &out, Err: &errs, Width: width, Now: func() time.Time { return noon }})
+	env := envOf(t, api, args...)
+	env.Out, env.Err, env.Width = &out, &errs, width
+	code := Run(t.Context(), env)
 	return ran{code, out.String(), errs.String()}
+}
+
+// envOf returns the environment of a command that prints nothing, with an API server unless api is nil.
+func envOf(t *testing.T, api *kubetest.API, args ...string) Env {
+	t.Setenv("KUBECONFIG", os.DevNull)
+	env := Env{Args: []string{"heraldctl"}, In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}
+	env.Now = func() time.Time { return noon }
+	if api != nil {
+		env.Dial = api.Config().Dial
+		if !slices.Contains(args, "--kubeconfig") {
+			env.Args = append(env.Args, "--server", api.URL())
+		}
+	}
+	env.Args = append(env.Args, args...)
+	return env
 }
 
 // goldens are the commands with a golden file, by its name.
@@ -153,10 +150,9 @@ var goldens = map[string][]string{
 }
 
 func TestOutputMatchesGoldenFiles(t *testing.T) {
-	api := cluster(t)
 	for name, args := range goldens {
-		t.Run(name, func(t *testing.T) {
-			got := run(t, api, args...)
+		virtual.Run(t, name, func(t *testing.T) {
+			got := run(t, cluster(t), args...)
 			if strings.HasPrefix(got.err, "error:") {
 				t.Fatal(got.err)
 			}
@@ -213,7 +209,7 @@ func TestErrorsContainSolutions(t *testing.T) {
 		{"no CustomResourceDefinitions", "pools", refuse(http.StatusNotFound, "ipaddresspools"), ExitFailed, "install Herald's CustomResourceDefinitions"},
 		{"no CustomResourceDefinition for speakers", "speakers", refuse(http.StatusNotFound, "speakers"), ExitFailed, "install Herald's CustomResourceDefinitions"},
 		{"an unknown user", "status", refuse(http.StatusUnauthorized, "deployments"), ExitFailed, "log in again"},
-		{"an API server that is down", "status --server " + refusing(t), nil, ExitFailed, "no answer from the API server"},
+		{"an API server that is down", "status --server " + refusing, nil, ExitFailed, "no answer from the API server"},
 		{"no such Service", "explain service web2", nil, ExitFailed, "no Service is named default/web2: did you mean default/web?"},
 		{"no such Service with announcements", "announcements --service wbe", nil, ExitFailed, "no Service is named default/wbe: did you mean default/web?"},
 		{"no such node", "simulate --without n9", nil, ExitFailed, "node n9 not found"},
@@ -261,7 +257,7 @@ func TestErrorsContainSolutions(t *testing.T) {
 		}, ExitFailed, "mark Node n2: permission denied"},
 		{"flags that exclude each other", "drain n1 --undo --wait", nil, ExitUsage, "mutually exclusive"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		virtual.Run(t, c.name, func(t *testing.T) {
 			api := cluster(t)
 			if c.given != nil {
 				c.given(api)
@@ -272,7 +268,7 @@ func TestErrorsContainSolutions(t *testing.T) {
 			}
 		})
 	}
-	t.Run("no cluster", func(t *testing.T) {
+	virtual.Run(t, "no cluster", func(t *testing.T) {
 		got := run(t, nil, "status")
 		if got.code != ExitFailed || !strings.Contains(got.err, "--kubeconfig") {
 			t.Errorf("exit %d, error %q", got.code, got.err)
@@ -281,73 +277,83 @@ func TestErrorsContainSolutions(t *testing.T) {
 }
 
 func TestStatusReportsUnreadParts(t *testing.T) {
-	api := cluster(t)
-	refuse(http.StatusForbidden, "announcementslices")(api)
-	got := run(t, api, "status")
-	if got.code != ExitAttention || !strings.Contains(got.out, "AnnouncementSlices: not known: read AnnouncementSlices: permission denied") {
-		t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
-	}
-	if strings.Contains(got.out, "NotAnnounced") {
-		t.Errorf("unread announcements are reported as missing: %s", got.out)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		refuse(http.StatusForbidden, "announcementslices")(api)
+		got := run(t, api, "status")
+		if got.code != ExitAttention || !strings.Contains(got.out, "AnnouncementSlices: not known: read AnnouncementSlices: permission denied") {
+			t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
+		}
+		if strings.Contains(got.out, "NotAnnounced") {
+			t.Errorf("unread announcements are reported as missing: %s", got.out)
+		}
+	})
 }
 
 // Users can have the ClusterRole herald-view without the Role in Herald's namespace.
 func TestUnreadWorkloadsNeedAttention(t *testing.T) {
-	api := kubetest.New(t)
-	refuse(http.StatusForbidden, "namespaces/herald-system/")(api)
-	got := run(t, api, "status")
-	if got.code != ExitAttention || !strings.Contains(got.out, "Controllers   not known\n") || strings.Contains(got.out, "Nothing needs attention") {
-		t.Errorf("status: exit %d, %s%s", got.code, got.out, got.err)
-	}
-	if got := run(t, api, "doctor"); got.code != ExitAttention || !strings.Contains(got.out, "unknown  controllers are ready") {
-		t.Errorf("doctor: exit %d, %s%s", got.code, got.out, got.err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		refuse(http.StatusForbidden, "namespaces/herald-system/")(api)
+		got := run(t, api, "status")
+		if got.code != ExitAttention || !strings.Contains(got.out, "Controllers   not known\n") || strings.Contains(got.out, "Nothing needs attention") {
+			t.Errorf("status: exit %d, %s%s", got.code, got.out, got.err)
+		}
+		if got := run(t, api, "doctor"); got.code != ExitAttention || !strings.Contains(got.out, "unknown  controllers are ready") {
+			t.Errorf("doctor: exit %d, %s%s", got.code, got.out, got.err)
+		}
+	})
 }
 
 // The rules of package report name their inputs like the parts that heraldctl reads.
 func TestDoctorReportsChecksWithUnreadInputs(t *testing.T) {
-	api := kubetest.New(t)
-	api.Fault(func(*http.Request) int { return http.StatusForbidden })
-	var checks []report.Check
-	if err := json.Unmarshal([]byte(run(t, api, "doctor", "-o", "json").out), &checks); err != nil || len(checks) == 0 {
-		t.Fatalf("%d checks, %v", len(checks), err)
-	}
-	for _, c := range checks {
-		// Everybody can read the version, and missing CRDs are another error.
-		if c.Verdict != report.VerdictUnknown && c.ID != "KubernetesVersion" && c.ID != "CustomResourceDefinitions" {
-			t.Errorf("%s is %s without any input", c.ID, c.Verdict)
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		api.Fault(func(*http.Request) int { return http.StatusForbidden })
+		var checks []report.Check
+		if err := json.Unmarshal([]byte(run(t, api, "doctor", "-o", "json").out), &checks); err != nil || len(checks) == 0 {
+			t.Fatalf("%d checks, %v", len(checks), err)
 		}
-	}
+		for _, c := range checks {
+			// Everybody can read the version, and missing CRDs are another error.
+			if c.Verdict != report.VerdictUnknown && c.ID != "KubernetesVersion" && c.ID != "CustomResourceDefinitions" {
+				t.Errorf("%s is %s without any input", c.ID, c.Verdict)
+			}
+		}
+	})
 }
 
 func TestDoctorFindsPoolsOfNetworkPlugins(t *testing.T) {
-	api := cluster(t)
-	const found = "CiliumLoadBalancerIPPool/blue: Cilium assigns addresses of this pool to Services"
-	if got := run(t, api, "doctor"); strings.Contains(got.out, "Cilium") || strings.Contains(got.out, "pools of network plugins") {
-		t.Errorf("without Cilium: %s", got.out)
-	}
-	api.Define(apiserver.Kind{Resource: "ciliumloadbalancerippools", Kind: "CiliumLoadBalancerIPPool", Group: "cilium.io", Version: "v2", Cluster: true})
-	api.Create("ciliumloadbalancerippools", &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "blue"}})
-	if got := run(t, api, "doctor"); !strings.Contains(got.out, found) {
-		t.Errorf("want %q:\n%s", found, got.out)
-	}
-	settings := &corev1.ConfigMap{Data: map[string]string{"default-lb-service-ipam": "none"}}
-	settings.Namespace, settings.Name = "kube-system", "cilium-config"
-	api.Create("configmaps", settings)
-	if got := run(t, api, "doctor"); strings.Contains(got.out, found) {
-		t.Errorf("although Cilium assigns no addresses by default: %s", got.out)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		const found = "CiliumLoadBalancerIPPool/blue: Cilium assigns addresses of this pool to Services"
+		if got := run(t, api, "doctor"); strings.Contains(got.out, "Cilium") || strings.Contains(got.out, "pools of network plugins") {
+			t.Errorf("without Cilium: %s", got.out)
+		}
+		api.Define(apiserver.Kind{Resource: "ciliumloadbalancerippools", Kind: "CiliumLoadBalancerIPPool", Group: "cilium.io", Version: "v2", Cluster: true})
+		api.Create("ciliumloadbalancerippools", &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "blue"}})
+		if got := run(t, api, "doctor"); !strings.Contains(got.out, found) {
+			t.Errorf("want %q:\n%s", found, got.out)
+		}
+		settings := &corev1.ConfigMap{Data: map[string]string{"default-lb-service-ipam": "none"}}
+		settings.Namespace, settings.Name = "kube-system", "cilium-config"
+		api.Create("configmaps", settings)
+		if got := run(t, api, "doctor"); strings.Contains(got.out, found) {
+			t.Errorf("although Cilium assigns no addresses by default: %s", got.out)
+		}
+	})
 }
 
 func TestStatusFindsMissingCRDs(t *testing.T) {
-	api := cluster(t)
-	refuse(http.StatusNotFound, "communities")(api)
-	got := run(t, api, "status")
-	want := "error  Kind/the configuration  NotInstalled: the API server does not serve the configuration\n    -> install Herald with make install, its manifest or its chart"
-	if got.code != ExitAttention || !strings.Contains(got.out, want) {
-		t.Errorf("exit %d, want %q:\n%s%s", got.code, want, got.out, got.err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		refuse(http.StatusNotFound, "communities")(api)
+		got := run(t, api, "status")
+		want := "error  Kind/the configuration  NotInstalled: the API server does not serve the configuration\n    -> install Herald with make install, its manifest or its chart"
+		if got.code != ExitAttention || !strings.Contains(got.out, want) {
+			t.Errorf("exit %d, want %q:\n%s%s", got.code, want, got.out, got.err)
+		}
+	})
 }
 
 // Before Herald is installed, its absence is the only problem, and heraldctl doctor reports what it can check.
@@ -369,25 +375,27 @@ func TestHeraldIsNotInstalled(t *testing.T) {
 }
 
 func TestDoctorFindsMissingPermissions(t *testing.T) {
-	api := cluster(t)
-	api.Deny("system:serviceaccount:herald-system:herald-controller", "create", "leases")
-	api.Create("deployments", &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "metallb-system", Name: "controller"},
-		Spec:       appsv1.DeploymentSpec{Template: corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: "quay.io/metallb/controller:v0.16.0"}}}}},
-	})
-	got := run(t, api, "doctor")
-	for _, want := range []string{
-		"ServiceAccount/herald-controller: missing permissions: create leases.coordination.k8s.io (NotAllowed)",
-		"Deployment/metallb-system/controller: MetalLB runs in this cluster",
-	} {
-		if got.code != ExitAttention || !strings.Contains(got.out, want) {
-			t.Errorf("exit %d, no %q in %s%s", got.code, want, got.out, got.err)
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		api.Deny("system:serviceaccount:herald-system:herald-controller", "create", "leases")
+		api.Create("deployments", &appsv1.Deployment{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "metallb-system", Name: "controller"},
+			Spec:       appsv1.DeploymentSpec{Template: corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: "quay.io/metallb/controller:v0.16.0"}}}}},
+		})
+		got := run(t, api, "doctor")
+		for _, want := range []string{
+			"ServiceAccount/herald-controller: missing permissions: create leases.coordination.k8s.io (NotAllowed)",
+			"Deployment/metallb-system/controller: MetalLB runs in this cluster",
+		} {
+			if got.code != ExitAttention || !strings.Contains(got.out, want) {
+				t.Errorf("exit %d, no %q in %s%s", got.code, want, got.out, got.err)
+			}
 		}
-	}
-	refuse(http.StatusNotFound, "speakers")(api)
-	if got := run(t, api, "doctor"); !strings.Contains(got.out, "Kind/Speakers: the API server does not serve Speakers (NotInstalled)") {
-		t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
-	}
+		refuse(http.StatusNotFound, "speakers")(api)
+		if got := run(t, api, "doctor"); !strings.Contains(got.out, "Kind/Speakers: the API server does not serve Speakers (NotInstalled)") {
+			t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
+		}
+	})
 }
 
 // fromConfigMap returns a cluster without Herald's CRDs. Its configuration is the ConfigMap mine.
@@ -414,93 +422,99 @@ func configure(api *kubetest.API, more string) {
 }
 
 func TestConfigurationIsReadFromTheControllersSource(t *testing.T) {
-	api := fromConfigMap(t)
-	got := run(t, api, "pools")
-	if got.code != ExitFailed || !strings.Contains(got.err, "mine-accepted") {
-		t.Errorf("without the ConfigMap: exit %d, %s", got.code, got.err)
-	}
-	configure(api, "")
-	got = run(t, api, "pools")
-	if got.code != ExitOK || !strings.Contains(got.out, "lan    IPv4     ###....... 25%   1          3           4       0         Available") {
-		t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := fromConfigMap(t)
+		got := run(t, api, "pools")
+		if got.code != ExitFailed || !strings.Contains(got.err, "mine-accepted") {
+			t.Errorf("without the ConfigMap: exit %d, %s", got.code, got.err)
+		}
+		configure(api, "")
+		got = run(t, api, "pools")
+		if got.code != ExitOK || !strings.Contains(got.out, "lan    IPv4     ###....... 25%   1          3           4       0         Available") {
+			t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
+		}
+	})
 }
 
 // Rejected documents are not part of the version in force.
 func TestStatusReportsRejectedDocuments(t *testing.T) {
-	api := fromConfigMap(t)
-	configure(api, "")
-	const pool = "apiVersion: heraldlb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: %s}\nspec: {addresses: [192.0.2.0/30]}\n"
-	api.Create("configmaps", &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "herald-system", Name: "mine"},
-		Data: map[string]string{"a": fmt.Sprintf(pool, "guest") + "---\n" + fmt.Sprintf(pool, "lan")}})
-	got := run(t, api, "status")
-	if !strings.Contains(got.out, "IPAddressPool/guest  Overlap") || strings.Contains(got.out, "IPAddressPool/lan") {
-		t.Errorf("%s%s", got.out, got.err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := fromConfigMap(t)
+		configure(api, "")
+		const pool = "apiVersion: heraldlb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: %s}\nspec: {addresses: [192.0.2.0/30]}\n"
+		api.Create("configmaps", &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "herald-system", Name: "mine"},
+			Data: map[string]string{"a": fmt.Sprintf(pool, "guest") + "---\n" + fmt.Sprintf(pool, "lan")}})
+		got := run(t, api, "status")
+		if !strings.Contains(got.out, "IPAddressPool/guest  Overlap") || strings.Contains(got.out, "IPAddressPool/lan") {
+			t.Errorf("%s%s", got.out, got.err)
+		}
+	})
 }
 
 // Without Herald's CRDs, speakers do not report their status.
 func TestCommandsWithoutCRDs(t *testing.T) {
-	api := fromConfigMap(t)
-	configure(api, `configMap: {status: {conditions: [{type: Accepted, status: "False", reason: InvalidDocument, message: "data[\"a\"] line 3: no field spec.adresses"}]}}`+"\n")
-	for name, ready := range map[string]corev1.ConditionStatus{"n1": corev1.ConditionTrue, "n2": corev1.ConditionFalse} {
-		api.Create("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
-		api.Create("pods", &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "herald-system", Name: "herald-speaker-" + name, Labels: map[string]string{"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}},
-			Spec:       corev1.PodSpec{NodeName: name},
-			Status:     corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}},
+	virtual.Test(t, func(t *testing.T) {
+		api := fromConfigMap(t)
+		configure(api, `configMap: {status: {conditions: [{type: Accepted, status: "False", reason: InvalidDocument, message: "data[\"a\"] line 3: no field spec.adresses"}]}}`+"\n")
+		for name, ready := range map[string]corev1.ConditionStatus{"n1": corev1.ConditionTrue, "n2": corev1.ConditionFalse} {
+			api.Create("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+			api.Create("pods", &corev1.Pod{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "herald-system", Name: "herald-speaker-" + name, Labels: map[string]string{"app.kubernetes.io/name": "herald", "app.kubernetes.io/component": "speaker"}},
+				Spec:       corev1.PodSpec{NodeName: name},
+				Status:     corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}},
+			})
+		}
+		svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Annotations: map[string]string{"heraldlb.io/pool": "lan"}}}
+		svc.Spec = corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol}}
+		svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
+		svc.Status.Conditions = []metav1.Condition{{Type: "heraldlb.io/Allocated", Status: metav1.ConditionTrue, Reason: "Allocated", Message: "Holds 192.0.2.1 from pool lan"}}
+		api.Create("services", svc)
+		yes, on := true, "n1"
+		api.Create("endpointslices", &discoveryv1.EndpointSlice{
+			ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "web-1", Labels: map[string]string{"kubernetes.io/service-name": "web"}},
+			AddressType: discoveryv1.AddressTypeIPv4,
+			Endpoints:   []discoveryv1.Endpoint{{Conditions: discoveryv1.EndpointConditions{Ready: &yes}, NodeName: &on}},
 		})
-	}
-	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Annotations: map[string]string{"heraldlb.io/pool": "lan"}}}
-	svc.Spec = corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol}}
-	svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
-	svc.Status.Conditions = []metav1.Condition{{Type: "heraldlb.io/Allocated", Status: metav1.ConditionTrue, Reason: "Allocated", Message: "Holds 192.0.2.1 from pool lan"}}
-	api.Create("services", svc)
-	yes, on := true, "n1"
-	api.Create("endpointslices", &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "web-1", Labels: map[string]string{"kubernetes.io/service-name": "web"}},
-		AddressType: discoveryv1.AddressTypeIPv4,
-		Endpoints:   []discoveryv1.Endpoint{{Conditions: discoveryv1.EndpointConditions{Ready: &yes}, NodeName: &on}},
-	})
-	const plain = "speakers write no status objects when the configuration is a ConfigMap"
-	for _, c := range []struct {
-		args string
-		code int
-		want []string // in what it prints
-	}{
-		{"status", ExitAttention, []string{"1, 1 with their addresses\n", "Speakers      1 of 2 ready", "AnnouncementSlices: not known: read AnnouncementSlices: " + plain,
-			"error  ConfigMap/herald-system/mine  InvalidDocument: data[\"a\"] line 3: no field spec.adresses", "error  Speaker/n2  SpeakerNotReady"}},
-		{"speakers", ExitOK, []string{"n1     Ready      -", "n2     NotReady   -"}},
-		{"explain service web", ExitOK, []string{"ok       Address: Holds 192.0.2.1 from pool lan", "unknown  Nodes of 192.0.2.1", plain, "No problems found, but some steps could not be checked."}},
-		{"explain web", ExitOK, []string{"No problems found, but some steps could not be checked."}},
-		{"explain node n9", ExitFailed, []string{"no Node is named n9"}},
-		{"doctor", ExitAttention, []string{"unknown  kube-proxy (or its replacement) is healthy\n           read Speakers: " + plain, "Speaker/n2: Running (SpeakerNotReady)", "failed   the configuration is accepted"}},
-		{"events", ExitOK, []string{"No events found."}},
-		{"drain n1", ExitOK, []string{"node n1 is draining"}},
-		{"announcements", ExitFailed, []string{plain}},
-		{"peers", ExitFailed, []string{plain}},
-		{"simulate --without n1", ExitFailed, []string{plain}},
-		{"move 192.0.2.1 --to n1", ExitFailed, []string{plain}},
-		{"drain n2 --wait", ExitFailed, []string{plain}},
-	} {
-		got := run(t, api, strings.Fields(c.args)...)
-		for _, want := range c.want {
-			if all := got.out + got.err; got.code != c.code || !strings.Contains(all, want) || strings.Contains(all, "CustomResourceDefinition") || strings.Contains(all, "NotAlive") {
-				t.Errorf("%s: exit %d, want %d, %q:\n%s", c.args, got.code, c.code, want, all)
+		const plain = "speakers write no status objects when the configuration is a ConfigMap"
+		for _, c := range []struct {
+			args string
+			code int
+			want []string // in what it prints
+		}{
+			{"status", ExitAttention, []string{"1, 1 with their addresses\n", "Speakers      1 of 2 ready", "AnnouncementSlices: not known: read AnnouncementSlices: " + plain,
+				"error  ConfigMap/herald-system/mine  InvalidDocument: data[\"a\"] line 3: no field spec.adresses", "error  Speaker/n2  SpeakerNotReady"}},
+			{"speakers", ExitOK, []string{"n1     Ready      -", "n2     NotReady   -"}},
+			{"explain service web", ExitOK, []string{"ok       Address: Holds 192.0.2.1 from pool lan", "unknown  Nodes of 192.0.2.1", plain, "No problems found, but some steps could not be checked."}},
+			{"explain web", ExitOK, []string{"No problems found, but some steps could not be checked."}},
+			{"explain node n9", ExitFailed, []string{"no Node is named n9"}},
+			{"doctor", ExitAttention, []string{"unknown  kube-proxy (or its replacement) is healthy\n           read Speakers: " + plain, "Speaker/n2: Running (SpeakerNotReady)", "failed   the configuration is accepted"}},
+			{"events", ExitOK, []string{"No events found."}},
+			{"drain n1", ExitOK, []string{"node n1 is draining"}},
+			{"announcements", ExitFailed, []string{plain}},
+			{"peers", ExitFailed, []string{plain}},
+			{"simulate --without n1", ExitFailed, []string{plain}},
+			{"move 192.0.2.1 --to n1", ExitFailed, []string{plain}},
+			{"drain n2 --wait", ExitFailed, []string{plain}},
+		} {
+			got := run(t, api, strings.Fields(c.args)...)
+			for _, want := range c.want {
+				if all := got.out + got.err; got.code != c.code || !strings.Contains(all, want) || strings.Contains(all, "CustomResourceDefinition") || strings.Contains(all, "NotAlive") {
+					t.Errorf("%s: exit %d, want %d, %q:\n%s", c.args, got.code, c.code, want, all)
+				}
 			}
 		}
-	}
-	if got := api.Node("n2").Annotations; len(got) > 0 {
-		t.Errorf("the drain started although --wait cannot read the announcements: %v", got)
-	}
-	// Status objects are optional here, and everything else can be read.
-	api.Create("daemonsets", &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "herald-system", Name: "herald-speaker"}})
-	api.Create("leases", &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "herald-system", Name: "herald-controller"}})
-	for args, want := range map[string]string{"pool lan": "lan    IPv4", "node n1": "n1     Ready"} {
-		if got := run(t, api, append([]string{"explain"}, strings.Fields(args)...)...); got.code != ExitOK || !strings.Contains(got.out, want) {
-			t.Errorf("explain %s: exit %d, want %q:\n%s%s", args, got.code, want, got.out, got.err)
+		if got := api.Node("n2").Annotations; len(got) > 0 {
+			t.Errorf("the drain started although --wait cannot read the announcements: %v", got)
 		}
-	}
+		// Status objects are optional here, and everything else can be read.
+		api.Create("daemonsets", &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "herald-system", Name: "herald-speaker"}})
+		api.Create("leases", &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "herald-system", Name: "herald-controller"}})
+		for args, want := range map[string]string{"pool lan": "lan    IPv4", "node n1": "n1     Ready"} {
+			if got := run(t, api, append([]string{"explain"}, strings.Fields(args)...)...); got.code != ExitOK || !strings.Contains(got.out, want) {
+				t.Errorf("explain %s: exit %d, want %q:\n%s%s", args, got.code, want, got.out, got.err)
+			}
+		}
+	})
 }
 
 func TestEveryCommandReportsProblemsOfTheAPIServer(t *testing.T) {
@@ -523,7 +537,7 @@ func TestEveryCommandReportsProblemsOfTheAPIServer(t *testing.T) {
 		}
 	}
 	for args, needed := range commands {
-		t.Run(args, func(t *testing.T) {
+		virtual.Run(t, args, func(t *testing.T) {
 			fails := func(api *kubetest.API, more, want string) {
 				t.Helper()
 				got := run(t, api, strings.Fields(args+more)...)
@@ -532,7 +546,7 @@ func TestEveryCommandReportsProblemsOfTheAPIServer(t *testing.T) {
 				}
 			}
 			fails(nil, "", "--kubeconfig")
-			fails(nil, " --server "+refusing(t), "no answer from the API server")
+			fails(kubetest.New(t), " --server "+refusing, "no answer from the API server")
 			unknown := cluster(t)
 			unknown.Fault(func(*http.Request) int { return http.StatusUnauthorized })
 			fails(unknown, "", "log in again")
@@ -559,152 +573,166 @@ func TestEveryCommandReportsProblemsOfTheAPIServer(t *testing.T) {
 
 // Predictions consider the same other users of addresses as the controller.
 func TestPredictionsAvoidAddressesInUse(t *testing.T) {
-	const addr, next = "192.0.2.103", "198.51.100.1" // next is in the pool that testdata/change.yaml extends
-	for user, use := range map[string]func(*kubetest.API){
-		"Node n1": func(api *kubetest.API) {
-			api.EditNode("n1", func(n *corev1.Node) {
-				n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: addr}, {Type: corev1.NodeExternalIP, Address: next}}
-			})
-		},
-		"Service default/bound in its spec.externalIPs": func(api *kubetest.API) {
-			bound := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "bound"}}
-			bound.Spec.Type, bound.Spec.ExternalIPs = corev1.ServiceTypeClusterIP, []string{addr, next}
-			api.Create("services", bound)
-		},
-	} {
-		api := cluster(t)
-		asks := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "asks", Annotations: map[string]string{service.AnnotationAddresses: addr}}}
-		asks.Spec.Type, asks.Spec.IPFamilies = corev1.ServiceTypeLoadBalancer, []corev1.IPFamily{corev1.IPv4Protocol}
-		api.Create("services", asks)
-		use(api)
-		if got := run(t, api, "observe"); !strings.Contains(got.out, "default/asks: requested address "+addr+" is used by "+user) {
-			t.Errorf("observe ignores %s: %s%s", user, got.out, got.err)
+	virtual.Test(t, func(t *testing.T) {
+		const addr, next = "192.0.2.103", "198.51.100.1" // next is in the pool that testdata/change.yaml extends
+		for user, use := range map[string]func(*kubetest.API){
+			"Node n1": func(api *kubetest.API) {
+				api.EditNode("n1", func(n *corev1.Node) {
+					n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: addr}, {Type: corev1.NodeExternalIP, Address: next}}
+				})
+			},
+			"Service default/bound in its spec.externalIPs": func(api *kubetest.API) {
+				bound := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "bound"}}
+				bound.Spec.Type, bound.Spec.ExternalIPs = corev1.ServiceTypeClusterIP, []string{addr, next}
+				api.Create("services", bound)
+			},
+		} {
+			api := cluster(t)
+			asks := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "asks", Annotations: map[string]string{service.AnnotationAddresses: addr}}}
+			asks.Spec.Type, asks.Spec.IPFamilies = corev1.ServiceTypeLoadBalancer, []corev1.IPFamily{corev1.IPv4Protocol}
+			api.Create("services", asks)
+			use(api)
+			if got := run(t, api, "observe"); !strings.Contains(got.out, "default/asks: requested address "+addr+" is used by "+user) {
+				t.Errorf("observe ignores %s: %s%s", user, got.out, got.err)
+			}
+			if got := run(t, api, "simulate", "-f", "testdata/change.yaml"); !strings.Contains(got.out, "Service shop/back would get 198.51.100.2") {
+				t.Errorf("simulate ignores %s: %s%s", user, got.out, got.err)
+			}
 		}
-		if got := run(t, api, "simulate", "-f", "testdata/change.yaml"); !strings.Contains(got.out, "Service shop/back would get 198.51.100.2") {
-			t.Errorf("simulate ignores %s: %s%s", user, got.out, got.err)
-		}
-	}
+	})
 }
 
 func TestDrainAnnotatesTheNode(t *testing.T) {
-	api := cluster(t)
-	if got := run(t, api, "drain", "n1"); got.code != ExitOK || api.Node("n1").Annotations["heraldlb.io/drain"] != "true" {
-		t.Errorf("exit %d, %s%s, annotations %v", got.code, got.out, got.err, api.Node("n1").Annotations)
-	}
-	if got := run(t, api, "drain", "n1", "--undo"); got.code != ExitOK || len(api.Node("n1").Annotations) > 0 {
-		t.Errorf("exit %d, %s%s, annotations %v", got.code, got.out, got.err, api.Node("n1").Annotations)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		if got := run(t, api, "drain", "n1"); got.code != ExitOK || api.Node("n1").Annotations["heraldlb.io/drain"] != "true" {
+			t.Errorf("exit %d, %s%s, annotations %v", got.code, got.out, got.err, api.Node("n1").Annotations)
+		}
+		if got := run(t, api, "drain", "n1", "--undo"); got.code != ExitOK || len(api.Node("n1").Annotations) > 0 {
+			t.Errorf("exit %d, %s%s, annotations %v", got.code, got.out, got.err, api.Node("n1").Annotations)
+		}
+	})
 }
 
 func TestDrainWaitsForAddressesAndConnections(t *testing.T) {
-	api := cluster(t)
-	got := run(t, api, "drain", "n2", "--wait", "--timeout", "1ms")
-	if got.code != ExitAttention || !strings.Contains(got.out, "192.0.2.101 of default/local: heraldctl explain service default/local") || strings.Contains(got.out, "198.51.100.0") {
-		t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
-	}
-	api.Delete("announcementslices", "", "n2-0")
-	if got := run(t, api, "drain", "n2", "--wait", "--timeout", "1ms"); got.code != ExitAttention || !strings.Contains(got.out, "has not reported that the node is draining") {
-		t.Errorf("the drain ends before the speaker reports it: exit %d, %s%s", got.code, got.out, got.err)
-	}
-	left := int32(7)
-	api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Draining, s.Status.Connections = true, &left })
-	if got := run(t, api, "drain", "n2", "--wait", "--timeout", "1ms"); got.code != ExitAttention || !strings.Contains(got.out, "node n2 still serves 7 connections") {
-		t.Errorf("the drain ends before the last connection: exit %d, %s%s", got.code, got.out, got.err)
-	}
-	left = 0
-	api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Connections = &left })
-	if got := run(t, api, "drain", "n2", "--wait"); got.code != ExitOK || !strings.Contains(got.out, "no longer announces any address") {
-		t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
-	}
-	got = run(t, api, "drain", "n1", "--wait", "--timeout", "1ms")
-	if got.code != ExitAttention || !strings.Contains(got.out, "198.51.100.0 of shop/front") {
-		t.Errorf("the drain ends while a route is announced: exit %d, %s%s", got.code, got.out, got.err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		got := run(t, api, "drain", "n2", "--wait", "--timeout", "1ms")
+		if got.code != ExitAttention || !strings.Contains(got.out, "192.0.2.101 of default/local: heraldctl explain service default/local") || strings.Contains(got.out, "198.51.100.0") {
+			t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
+		}
+		api.Delete("announcementslices", "", "n2-0")
+		if got := run(t, api, "drain", "n2", "--wait", "--timeout", "1ms"); got.code != ExitAttention || !strings.Contains(got.out, "has not reported that the node is draining") {
+			t.Errorf("the drain ends before the speaker reports it: exit %d, %s%s", got.code, got.out, got.err)
+		}
+		left := int32(7)
+		api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Draining, s.Status.Connections = true, &left })
+		if got := run(t, api, "drain", "n2", "--wait", "--timeout", "1ms"); got.code != ExitAttention || !strings.Contains(got.out, "node n2 still serves 7 connections") {
+			t.Errorf("the drain ends before the last connection: exit %d, %s%s", got.code, got.out, got.err)
+		}
+		left = 0
+		api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Connections = &left })
+		if got := run(t, api, "drain", "n2", "--wait"); got.code != ExitOK || !strings.Contains(got.out, "no longer announces any address") {
+			t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
+		}
+		got = run(t, api, "drain", "n1", "--wait", "--timeout", "1ms")
+		if got.code != ExitAttention || !strings.Contains(got.out, "198.51.100.0 of shop/front") {
+			t.Errorf("the drain ends while a route is announced: exit %d, %s%s", got.code, got.out, got.err)
+		}
+	})
 }
 
 func TestMoveAnnotatesTheNodeUntilTheEnd(t *testing.T) {
-	api := cluster(t)
-	annotation := func() string { return api.Node("n2").Annotations["heraldlb.io/move"] }
-	before := annotation()
-	got := run(t, api, "move", "192.0.2.100", "--to", "n2", "--timeout", "1s")
-	if got.code != ExitAttention || !strings.Contains(got.out, "192.0.2.100 is not announced from node n2 after 1s, but still from n1: its speaker did not claim the address") {
-		t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
-	}
-	if annotation() != before {
-		t.Errorf("annotation after the move: %q", annotation())
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		annotation := func() string { return api.Node("n2").Annotations["heraldlb.io/move"] }
+		before := annotation()
+		got := run(t, api, "move", "192.0.2.100", "--to", "n2", "--timeout", "1s")
+		if got.code != ExitAttention || !strings.Contains(got.out, "192.0.2.100 is not announced from node n2 after 1s, but still from n1: its speaker did not claim the address") {
+			t.Errorf("exit %d, %s%s", got.code, got.out, got.err)
+		}
+		if annotation() != before {
+			t.Errorf("annotation after the move: %q", annotation())
+		}
 
-	done := make(chan ran)
-	go func() {
-		done <- run(t, api, "move", "192.0.2.100", "192.0.2.101", "--to", "n2")
-	}()
-	deadline := time.After(20 * time.Second)
-	for annotation() == "" {
-		select {
-		case got := <-done:
-			t.Fatalf("no annotation: exit %d, %s%s", got.code, got.out, got.err)
-		case <-deadline:
-			t.Fatal("no annotation")
-		case <-time.After(10 * time.Millisecond):
+		done := make(chan ran)
+		go func() {
+			done <- run(t, api, "move", "192.0.2.100", "192.0.2.101", "--to", "n2")
+		}()
+		deadline := time.After(20 * time.Second)
+		for annotation() == "" {
+			select {
+			case got := <-done:
+				t.Fatalf("no annotation: exit %d, %s%s", got.code, got.out, got.err)
+			case <-deadline:
+				t.Fatal("no annotation")
+			case <-time.After(10 * time.Millisecond):
+			}
 		}
-	}
-	if want := "192.0.2.100 until 2026-01-02T12:00:30Z"; annotation() != want {
-		t.Errorf("annotation %q, want %q", annotation(), want)
-	}
-	if got := run(t, api, "move", "192.0.2.100", "--to", "n2"); got.code != ExitFailed || !strings.Contains(got.err, "another user is moving addresses to node n2") {
-		t.Errorf("during another move: exit %d, %s%s", got.code, got.out, got.err)
-	}
-	api.Create("announcementslices", &v1beta1.AnnouncementSlice{ObjectMeta: metav1.ObjectMeta{Name: "n2-1"}, NodeName: "n2", Announcements: []v1beta1.Announcement{{
-		Namespace: "default", Name: "web", Address: "192.0.2.100", Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolL2, Interfaces: []string{"eth0"}, Since: metav1.NewMicroTime(noon),
-	}}})
-	got = <-done
-	for _, want := range []string{"192.0.2.100 moved from node n1 to n2", "192.0.2.101 is already announced from node n2"} {
-		if got.code != ExitOK || !strings.Contains(got.out, want) {
-			t.Errorf("exit %d, %s%s, want %q", got.code, got.out, got.err, want)
+		if want := "192.0.2.100 until 2026-01-02T12:00:30Z"; annotation() != want {
+			t.Errorf("annotation %q, want %q", annotation(), want)
 		}
-	}
-	if annotation() != "" {
-		t.Errorf("annotation after the move: %q", annotation())
-	}
+		if got := run(t, api, "move", "192.0.2.100", "--to", "n2"); got.code != ExitFailed || !strings.Contains(got.err, "another user is moving addresses to node n2") {
+			t.Errorf("during another move: exit %d, %s%s", got.code, got.out, got.err)
+		}
+		api.Create("announcementslices", &v1beta1.AnnouncementSlice{ObjectMeta: metav1.ObjectMeta{Name: "n2-1"}, NodeName: "n2", Announcements: []v1beta1.Announcement{{
+			Namespace: "default", Name: "web", Address: "192.0.2.100", Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolL2, Interfaces: []string{"eth0"}, Since: metav1.NewMicroTime(noon),
+		}}})
+		got = <-done
+		for _, want := range []string{"192.0.2.100 moved from node n1 to n2", "192.0.2.101 is already announced from node n2"} {
+			if got.code != ExitOK || !strings.Contains(got.out, want) {
+				t.Errorf("exit %d, %s%s, want %q", got.code, got.out, got.err, want)
+			}
+		}
+		if annotation() != "" {
+			t.Errorf("annotation after the move: %q", annotation())
+		}
+	})
 }
 
 func TestColorsDoNotChangeTheLayout(t *testing.T) {
-	api := cluster(t)
-	t.Setenv("KUBECONFIG", os.DevNull)
-	var plain, coloured bytes.Buffer
-	for color, out := range map[bool]*bytes.Buffer{false: &plain, true: &coloured} {
-		Run(t.Context(), Env{Args: []string{"heraldctl", "speakers", "--server", api.URL()}, Out: out, Err: os.Stderr, Color: color, Now: func() time.Time { return noon }})
-	}
-	bare := coloured.String()
-	for _, code := range []string{"\x1b[31m", "\x1b[32m", "\x1b[33m", "\x1b[0m"} {
-		bare = strings.ReplaceAll(bare, code, "")
-	}
-	if bare != plain.String() || bare == coloured.String() {
-		t.Errorf("coloured\n%s\nplain\n%s", &coloured, &plain)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		var plain, coloured bytes.Buffer
+		for color, out := range map[bool]*bytes.Buffer{false: &plain, true: &coloured} {
+			env := envOf(t, api, "speakers")
+			env.Out, env.Color = out, color
+			Run(t.Context(), env)
+		}
+		bare := coloured.String()
+		for _, code := range []string{"\x1b[31m", "\x1b[32m", "\x1b[33m", "\x1b[0m"} {
+			bare = strings.ReplaceAll(bare, code, "")
+		}
+		if bare != plain.String() || bare == coloured.String() {
+			t.Errorf("coloured\n%s\nplain\n%s", &coloured, &plain)
+		}
+	})
 }
 
 func TestKubectlPlugin(t *testing.T) {
-	api := cluster(t)
-	t.Setenv("KUBECONFIG", os.DevNull)
-	for _, c := range []struct {
-		args []string
-		want string
-	}{
-		{[]string{"/usr/bin/kubectl-herald", "--help"}, "kubectl herald [command]"},
-		{[]string{"kubectl_complete-herald", "--server", api.URL(), "drain", ""}, "n1\nn2\nn3\n:4"},
-		{[]string{"heraldctl", "__complete", "--server", api.URL(), "move", ""}, "192.0.2.100\n192.0.2.101\n2001:db8:1::1:0\n:4"},
-		{[]string{"heraldctl", "__complete", "--server", api.URL(), "explain", "service", ""}, "default/hidden\ndefault/local"},
-		{[]string{"heraldctl", "__complete", "--server", api.URL(), "explain", "pool", ""}, "dmz\nlan\noops"},
-		{[]string{"heraldctl", "__complete", "--server", api.URL(), "status", "--namespace", ""}, "default\n"},
-		{[]string{"heraldctl", "__complete", "--server", api.URL(), "announcements", "--node", ""}, "n1\nn2\nn3"},
-	} {
-		var out bytes.Buffer
-		code := Run(t.Context(), Env{Args: c.args, Out: &out, Err: &bytes.Buffer{}, Now: func() time.Time { return noon }})
-		lines := strings.Split(out.String(), "\n")
-		slices.Sort(lines[:max(len(lines)-2, 0)]) // the API server returns them in any order
-		if got := strings.Join(lines, "\n"); code != ExitOK || !strings.Contains(got, c.want) && !strings.Contains(out.String(), c.want) {
-			t.Errorf("%v: exit %d, %s", c.args, code, &out)
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		for _, c := range []struct {
+			args []string
+			want string
+		}{
+			{[]string{"/usr/bin/kubectl-herald", "--help"}, "kubectl herald [command]"},
+			{[]string{"kubectl_complete-herald", "--server", api.URL(), "drain", ""}, "n1\nn2\nn3\n:4"},
+			{[]string{"heraldctl", "__complete", "--server", api.URL(), "move", ""}, "192.0.2.100\n192.0.2.101\n2001:db8:1::1:0\n:4"},
+			{[]string{"heraldctl", "__complete", "--server", api.URL(), "explain", "service", ""}, "default/hidden\ndefault/local"},
+			{[]string{"heraldctl", "__complete", "--server", api.URL(), "explain", "pool", ""}, "dmz\nlan\noops"},
+			{[]string{"heraldctl", "__complete", "--server", api.URL(), "status", "--namespace", ""}, "default\n"},
+			{[]string{"heraldctl", "__complete", "--server", api.URL(), "announcements", "--node", ""}, "n1\nn2\nn3"},
+		} {
+			var out bytes.Buffer
+			env := envOf(t, api)
+			env.Args, env.Out = c.args, &out
+			code := Run(t.Context(), env)
+			lines := strings.Split(out.String(), "\n")
+			slices.Sort(lines[:max(len(lines)-2, 0)]) // the API server returns them in any order
+			if got := strings.Join(lines, "\n"); code != ExitOK || !strings.Contains(got, c.want) && !strings.Contains(out.String(), c.want) {
+				t.Errorf("%v: exit %d, %s", c.args, code, &out)
+			}
 		}
-	}
+	})
 }

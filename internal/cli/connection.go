@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"time"
 
@@ -26,6 +28,7 @@ type connection struct {
 	herald    string // namespace
 	source    string // of the configuration; empty: the controller's setting
 	configMap string
+	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 func (c *connection) flags(f *pflag.FlagSet) {
@@ -63,6 +66,7 @@ func (c *connection) clientWithTimeout(timeout time.Duration) (*apiClient, *rest
 		cfg.Timeout = timeout
 	}
 	cfg.UserAgent, cfg.QPS = "heraldctl/"+cmdline.Version(), -1
+	cfg.Dial = c.dial
 	client, err := kube.NewClient(cfg, cfg.UserAgent)
 	if err != nil {
 		return nil, nil, err

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"heraldlb.io/herald/e2etest/virtual"
 )
 
 func TestInterruptEndsCommandsThatReadInput(t *testing.T) {
@@ -48,10 +50,12 @@ func TestFilesAboveTheLimitAreRejected(t *testing.T) {
 }
 
 func TestOnlyTheOwnerCanReadSnapshots(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "herald.html")
-	got := run(t, cluster(t), "ui", "--snapshot", path)
-	info, err := os.Stat(path)
-	if got.code != ExitOK || err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("exit %d, %s, %v, %v", got.code, got.err, info, err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "herald.html")
+		got := run(t, cluster(t), "ui", "--snapshot", path)
+		info, err := os.Stat(path)
+		if got.code != ExitOK || err != nil || info.Mode().Perm() != 0o600 {
+			t.Errorf("exit %d, %s, %v, %v", got.code, got.err, info, err)
+		}
+	})
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/cli/web"
@@ -24,9 +24,9 @@ import (
 // following returns a follower of a cluster without problems, and a function that lets time pass.
 func following(t *testing.T, api *kubetest.API) (*follower, func(time.Duration)) {
 	t.Helper()
-	t.Setenv("KUBECONFIG", os.DevNull)
 	var passed atomic.Int64
-	a := &app{Env: Env{Err: io.Discard, Now: func() time.Time { return noon.Add(time.Duration(passed.Load())) }}}
+	a := &app{Env: envOf(t, api), connection: connection{dial: api.Config().Dial}}
+	a.Now = func() time.Time { return noon.Add(time.Duration(passed.Load())) }
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	a.connection.flags(flags)
 	if err := flags.Parse([]string{"--server", api.URL()}); err != nil {
@@ -71,7 +71,7 @@ func TestPageReportsFirstThatItSeesNothing(t *testing.T) {
 		{"the API server is gone", "No answer from the API server, since 12:00", func(context.Context, *http.Request) int { panic(http.ErrAbortHandler) }},
 		{"the login has expired", "Authentication failed, since 12:00", func(context.Context, *http.Request) int { return http.StatusUnauthorized }},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		virtual.Run(t, c.name, func(t *testing.T) {
 			api := cluster(t)
 			f, pass := following(t, api)
 			before := pageOf(t, f)
@@ -106,29 +106,31 @@ func verdictOf(f *follower) string {
 
 // The page, its title, snapshots of it and heraldctl status name the cluster.
 func TestNameOfTheClusterIsShown(t *testing.T) {
-	api := cluster(t)
-	dir := t.TempDir()
-	config, snapshot := filepath.Join(dir, "config"), filepath.Join(dir, "herald.html")
-	text := `{apiVersion: v1, kind: Config, current-context: prod-eu, users: [{name: me, user: {}}],
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		dir := t.TempDir()
+		config, snapshot := filepath.Join(dir, "config"), filepath.Join(dir, "herald.html")
+		text := `{apiVersion: v1, kind: Config, current-context: prod-eu, users: [{name: me, user: {}}],
 contexts: [{name: prod-eu, context: {cluster: a, user: me}}, {name: prod-us, context: {cluster: a, user: me}}], clusters: [{name: a, cluster: {server: "` + api.URL() + `"}}]}`
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got := run(t, nil, "status", "--kubeconfig", config); !strings.HasPrefix(got.out, "prod-eu: 2 of 5 Services are unreachable") {
-		t.Errorf("heraldctl status prints %s%s", got.out, got.err)
-	}
-	if got := run(t, nil, "status", "--kubeconfig", config, "--context", "prod-us"); !strings.HasPrefix(got.out, "prod-us: ") {
-		t.Errorf("with --context, heraldctl status prints %s%s", got.out, got.err)
-	}
-	if got := run(t, nil, "ui", "--kubeconfig", config, "--snapshot", snapshot); got.code != ExitOK {
-		t.Fatal(got.err)
-	}
-	page, err := os.ReadFile(snapshot)
-	if err != nil {
-		t.Fatal(err)
-	}
-	head, body, _ := strings.Cut(string(page), "<body>")
-	if !strings.Contains(head, "prod-eu Herald</title>") || !strings.Contains(plain(body), "Herald prod-eu") {
-		t.Errorf("the snapshot does not name the cluster: %.500s", plain(string(page)))
-	}
+		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := run(t, api, "status", "--kubeconfig", config); !strings.HasPrefix(got.out, "prod-eu: 2 of 5 Services are unreachable") {
+			t.Errorf("heraldctl status prints %s%s", got.out, got.err)
+		}
+		if got := run(t, api, "status", "--kubeconfig", config, "--context", "prod-us"); !strings.HasPrefix(got.out, "prod-us: ") {
+			t.Errorf("with --context, heraldctl status prints %s%s", got.out, got.err)
+		}
+		if got := run(t, api, "ui", "--kubeconfig", config, "--snapshot", snapshot); got.code != ExitOK {
+			t.Fatal(got.err)
+		}
+		page, err := os.ReadFile(snapshot)
+		if err != nil {
+			t.Fatal(err)
+		}
+		head, body, _ := strings.Cut(string(page), "<body>")
+		if !strings.Contains(head, "prod-eu Herald</title>") || !strings.Contains(plain(body), "Herald prod-eu") {
+			t.Errorf("the snapshot does not name the cluster: %.500s", plain(string(page)))
+		}
+	})
 }

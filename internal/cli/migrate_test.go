@@ -21,6 +21,7 @@ import (
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/internal/cli/migrate"
 )
 
@@ -241,13 +242,15 @@ func TestMigrateReadsOneVersionOfEachResource(t *testing.T) {
 }
 
 func TestMigrateReadsFromTheAPIServer(t *testing.T) {
-	api := cluster(t)
-	api.Create("configmaps", &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Name: "kubevip", Namespace: "kube-system"}, Data: map[string]string{"range-global": "192.0.2.1-192.0.2.9", "search-order": "desc"}})
-	got := run(t, api, "migrate", "kube-vip-cloud-provider")
-	if got.code != ExitAttention || !strings.Contains(got.out, "- 192.0.2.1-192.0.2.9") || !strings.Contains(got.err, "no equivalent: cluster: ConfigMap kube-system/kubevip data.search-order") {
-		t.Errorf("code %d, output\n%s\nerrors\n%s", got.code, got.out, got.err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		api.Create("configmaps", &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+			ObjectMeta: metav1.ObjectMeta{Name: "kubevip", Namespace: "kube-system"}, Data: map[string]string{"range-global": "192.0.2.1-192.0.2.9", "search-order": "desc"}})
+		got := run(t, api, "migrate", "kube-vip-cloud-provider")
+		if got.code != ExitAttention || !strings.Contains(got.out, "- 192.0.2.1-192.0.2.9") || !strings.Contains(got.err, "no equivalent: cluster: ConfigMap kube-system/kubevip data.search-order") {
+			t.Errorf("code %d, output\n%s\nerrors\n%s", got.code, got.out, got.err)
+		}
+	})
 }
 
 func TestMigrateReadsGatewaysIfItMay(t *testing.T) {

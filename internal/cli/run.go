@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"path/filepath"
 	"strings"
 	"time"
@@ -30,6 +31,7 @@ type Env struct {
 	Color    bool // Out is a terminal with colors
 	Width    int  // columns of the terminal; 0 if Out is not a terminal
 	Now      func() time.Time
+	Dial     func(ctx context.Context, network, address string) (net.Conn, error) // to the API server; nil: the network
 }
 
 // errAttention results in ExitAttention. The command has already printed the details.
@@ -93,7 +95,7 @@ type app struct {
 }
 
 func newRoot(env Env) *cobra.Command {
-	a := &app{Env: env}
+	a := &app{Env: env, connection: connection{dial: env.Dial}}
 	root := &cobra.Command{
 		Use:           "heraldctl",
 		Short:         "Inspect and operate Herald, the load balancer for clusters without a cloud",

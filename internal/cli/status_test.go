@@ -10,6 +10,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/cli/report/reporttest"
 	"heraldlb.io/herald/internal/cli/web"
@@ -61,13 +62,15 @@ error  Lease/herald-system/herald-controller  NoLeader: no controller is leading
 }
 
 func TestStatusReportsWhatItIsWaitingFor(t *testing.T) {
-	api := cluster(t)
-	api.Fault(func(r *http.Request) int {
-		<-r.Context().Done()
-		return http.StatusServiceUnavailable
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		api.Fault(func(r *http.Request) int {
+			<-r.Context().Done()
+			return http.StatusServiceUnavailable
+		})
+		got := run(t, api, "status", "--request-timeout", "2s")
+		if first, then, _ := strings.Cut(got.err, "\n"); got.code != ExitFailed || !strings.HasPrefix(first, "no answer from the API server for 1.5s") || !strings.HasPrefix(then, "error: ") {
+			t.Errorf("exit %d, %s", got.code, got.err)
+		}
 	})
-	got := run(t, api, "status", "--request-timeout", "2s")
-	if first, then, _ := strings.Cut(got.err, "\n"); got.code != ExitFailed || !strings.HasPrefix(first, "no answer from the API server for 1.5s") || !strings.HasPrefix(then, "error: ") {
-		t.Errorf("exit %d, %s", got.code, got.err)
-	}
 }

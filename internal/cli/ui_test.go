@@ -7,8 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -22,6 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/service"
@@ -30,12 +29,12 @@ import (
 // serving runs heraldctl ui until the end of the test, and returns the URL of the page.
 func serving(t *testing.T, api *kubetest.API, flags ...string) (url string) {
 	t.Helper()
-	t.Setenv("KUBECONFIG", os.DevNull)
 	out, said := io.Pipe()
 	done := make(chan int, 1)
+	env := envOf(t, api, append([]string{"ui", "--no-open"}, flags...)...)
+	env.Out = said
 	go func() {
-		done <- Run(t.Context(), Env{Args: append([]string{"heraldctl", "ui", "--no-open", "--server", api.URL()}, flags...), In: strings.NewReader(""), Out: said, Err: io.Discard,
-			Now: func() time.Time { return noon }})
+		done <- Run(t.Context(), env)
 		said.Close()
 	}()
 	t.Cleanup(func() {
@@ -200,11 +199,7 @@ func TestPageShowsChanges(t *testing.T) {
 
 func TestLivePageReadsTheSamePartsAsASavedOne(t *testing.T) {
 	t.Setenv("KUBECONFIG", os.DevNull)
-	api, err := url.Parse(cluster(t).URL())
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(api)) // only with TLS does the API server have a certificate
+	server := httptest.NewTLSServer(cluster(t).Server) // only with TLS does the API server have a certificate
 	t.Cleanup(server.Close)
 	a := &app{Env: Env{Now: func() time.Time { return noon }}}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -297,15 +292,17 @@ func TestBrowserArgumentsContainNoSecret(t *testing.T) {
 }
 
 func TestSavedPageLoadsNoOtherFiles(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "herald.html")
-	if got := run(t, cluster(t), "ui", "--snapshot", file); got.code != ExitOK {
-		t.Fatal(got.err)
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if page := string(text); !strings.Contains(plain(page), "192.0.2.100 default/web n1") || regexp.MustCompile(`(?i)(src|href)=|<script|url\(`).MatchString(page) || strings.Contains(page, "hunter2") {
-		t.Errorf("the page is\n%s", page)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "herald.html")
+		if got := run(t, cluster(t), "ui", "--snapshot", file); got.code != ExitOK {
+			t.Fatal(got.err)
+		}
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if page := string(text); !strings.Contains(plain(page), "192.0.2.100 default/web n1") || regexp.MustCompile(`(?i)(src|href)=|<script|url\(`).MatchString(page) || strings.Contains(page, "hunter2") {
+			t.Errorf("the page is\n%s", page)
+		}
+	})
 }

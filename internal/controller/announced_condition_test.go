@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube"
@@ -226,199 +227,207 @@ func serviceWrites(w *world) (n int) {
 }
 
 func TestServiceReportsWhichNodeAnnouncesIt(t *testing.T) {
-	w := newWorld(t)
-	w.unsettledDelay = 300 * time.Millisecond
-	w.pool("lan", "192.0.2.1-192.0.2.9")
-	w.node("n1")
-	w.node("n2")
-	stop := w.start("")
-	w.service("shop")
-	w.shows("shop", "192.0.2.1 @lan True:AddressAssigned")
-	w.says("no speaker runs", "shop", "Unknown NotReported 192.0.2.1 has not been reported by any speaker: check that the speakers are ready: kubectl get speakers")
-	w.announces("n1", byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 1))
-	w.says("an owner", "shop", "True Announced 192.0.2.1 is announced by L2 from node n1")
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.unsettledDelay = 300 * time.Millisecond
+		w.pool("lan", "192.0.2.1-192.0.2.9")
+		w.node("n1")
+		w.node("n2")
+		stop := w.start("")
+		w.service("shop")
+		w.shows("shop", "192.0.2.1 @lan True:AddressAssigned")
+		w.says("no speaker runs", "shop", "Unknown NotReported 192.0.2.1 has not been reported by any speaker: check that the speakers are ready: kubectl get speakers")
+		w.announces("n1", byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 1))
+		w.says("an owner", "shop", "True Announced 192.0.2.1 is announced by L2 from node n1")
 
-	before := serviceWrites(w)
-	for i := range 50 {
-		h := byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 1)
-		h.Interfaces = []string{fmt.Sprint("eth", i)} // does not affect the condition
-		w.announces("n1", h)
-	}
-	w.announces("n2", byL2("n2", "192.0.2.1", v1beta1.RoleOwner, 2))
-	w.says("the address moved", "shop", "True Announced 192.0.2.1 is announced by L2 from node n2")
-	if n := serviceWrites(w) - before; n != 1 {
-		t.Errorf("a move cost %d writes, want 1", n)
-	}
+		before := serviceWrites(w)
+		for i := range 50 {
+			h := byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 1)
+			h.Interfaces = []string{fmt.Sprint("eth", i)} // does not affect the condition
+			w.announces("n1", h)
+		}
+		w.announces("n2", byL2("n2", "192.0.2.1", v1beta1.RoleOwner, 2))
+		w.says("the address moved", "shop", "True Announced 192.0.2.1 is announced by L2 from node n2")
+		if n := serviceWrites(w) - before; n != 1 {
+			t.Errorf("a move cost %d writes, want 1", n)
+		}
 
-	w.announces("n1")
-	w.announces("n2", byL2("n2", "192.0.2.1", v1beta1.RoleNone, 3))
-	w.says("its pods are gone", "shop", "False NoEndpoints 192.0.2.1 is not announced for this Service: no pod is ready")
-	w.announces("n2", byBGP("n2", "192.0.2.1", "tor"))
-	w.says("BGP", "shop", "True Announced 192.0.2.1 is announced by BGP")
-	w.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Conditions[0].Reason = v1beta1.ReasonNotAnnouncing }) // so n2 has no witness
-	w.EditNode("n2", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionUnknown })
-	w.says("its node is not Ready", "shop", "Unknown NodesNotReady 192.0.2.1 was announced by BGP, but those speakers are gone or their Nodes are not Ready: see heraldctl speakers")
-	w.EditNode("n2", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionTrue })
-	w.says("the node is Ready again", "shop", "True Announced 192.0.2.1 is announced by BGP")
+		w.announces("n1")
+		w.announces("n2", byL2("n2", "192.0.2.1", v1beta1.RoleNone, 3))
+		w.says("its pods are gone", "shop", "False NoEndpoints 192.0.2.1 is not announced for this Service: no pod is ready")
+		w.announces("n2", byBGP("n2", "192.0.2.1", "tor"))
+		w.says("BGP", "shop", "True Announced 192.0.2.1 is announced by BGP")
+		w.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Conditions[0].Reason = v1beta1.ReasonNotAnnouncing }) // so n2 has no witness
+		w.EditNode("n2", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionUnknown })
+		w.says("its node is not Ready", "shop", "Unknown NodesNotReady 192.0.2.1 was announced by BGP, but those speakers are gone or their Nodes are not Ready: see heraldctl speakers")
+		w.EditNode("n2", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionTrue })
+		w.says("the node is Ready again", "shop", "True Announced 192.0.2.1 is announced by BGP")
 
-	before = serviceWrites(w)
-	stop()
-	stop = w.start("")
-	w.service("blog")
-	w.shows("blog", "192.0.2.2 @lan True:AddressAssigned")
-	w.says("another controller", "blog", "Unknown NotReported 192.0.2.2 has not been reported by any speaker: check that the speakers are ready: kubectl get speakers")
-	if n := serviceWrites(w) - before; n != 2 {
-		t.Errorf("a controller that starts made %d writes, want the 2 of the new Service", n)
-	}
-	w.EditService("web", "shop", func(svc *corev1.Service) { svc.Spec.Type = corev1.ServiceTypeClusterIP })
-	w.says("it needs none", "shop", "none")
-	stop()
+		before = serviceWrites(w)
+		stop()
+		stop = w.start("")
+		w.service("blog")
+		w.shows("blog", "192.0.2.2 @lan True:AddressAssigned")
+		w.says("another controller", "blog", "Unknown NotReported 192.0.2.2 has not been reported by any speaker: check that the speakers are ready: kubectl get speakers")
+		if n := serviceWrites(w) - before; n != 2 {
+			t.Errorf("a controller that starts made %d writes, want the 2 of the new Service", n)
+		}
+		w.EditService("web", "shop", func(svc *corev1.Service) { svc.Spec.Type = corev1.ServiceTypeClusterIP })
+		w.says("it needs none", "shop", "none")
+		stop()
+	})
 }
 
 func TestReportsOfMissingSpeakersAreNotCurrent(t *testing.T) {
-	const from, lost = "True Announced 192.0.2.1 is announced by L2 from node n1",
-		"Unknown NodesNotReady 192.0.2.1 was announced by L2 from node n1, but those speakers are gone or their Nodes are not Ready: see heraldctl speakers"
-	w := newWorld(t)
-	w.unsettledDelay = 300 * time.Millisecond
-	w.pool("lan", "192.0.2.1")
-	for _, node := range []string{"n1", "n2", "n3"} {
-		w.node(node)
-	}
-	w.service("shop", holding("lan", "192.0.2.1"))
-	w.announces("n1", ahead(byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 0)))
-	w.start("")
-	w.says("an owner", "shop", from)
-
-	kubelets := func(status corev1.ConditionStatus) {
+	virtual.Test(t, func(t *testing.T) {
+		const from, lost = "True Announced 192.0.2.1 is announced by L2 from node n1",
+			"Unknown NodesNotReady 192.0.2.1 was announced by L2 from node n1, but those speakers are gone or their Nodes are not Ready: see heraldctl speakers"
+		w := newWorld(t)
+		w.unsettledDelay = 300 * time.Millisecond
+		w.pool("lan", "192.0.2.1")
 		for _, node := range []string{"n1", "n2", "n3"} {
-			w.EditNode(node, func(n *corev1.Node) { n.Status.Conditions[0].Status = status })
+			w.node(node)
 		}
-	}
-	kubelets(corev1.ConditionUnknown)
-	w.says("no node is Ready", "shop", lost)
-	kubelets(corev1.ConditionTrue)
-	w.says("the node is Ready again", "shop", from)
+		w.service("shop", holding("lan", "192.0.2.1"))
+		w.announces("n1", ahead(byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 0)))
+		w.start("")
+		w.says("an owner", "shop", from)
 
-	ready := func(status metav1.ConditionStatus, reason string) {
-		w.EditSpeaker("n1", func(s *v1beta1.Speaker) {
-			s.Status.Conditions = []metav1.Condition{{Type: v1beta1.SpeakerReady, Status: status, Reason: reason}}
-		})
-	}
-	ready(metav1.ConditionFalse, v1beta1.ReasonNotAnnouncing)
-	w.says("its speaker is stopping", "shop", lost)
-	ready(metav1.ConditionFalse, "NotReady")
-	w.says("the speaker returned with a faulty interface", "shop", from)
-
-	missing := func(nodes ...string) {
-		for _, peer := range []string{"n2", "n3"} {
-			w.EditSpeaker(peer, func(s *v1beta1.Speaker) { s.Status.Gossip.Missing = nodes })
+		kubelets := func(status corev1.ConditionStatus) {
+			for _, node := range []string{"n1", "n2", "n3"} {
+				w.EditNode(node, func(n *corev1.Node) { n.Status.Conditions[0].Status = status })
+			}
 		}
-	}
-	missing("n1")
-	w.says("the other speakers do not see it", "shop", lost)
-	w.announces("n2", byL2("n2", "192.0.2.1", v1beta1.RoleOwner, 0))
-	w.says("another node has taken over", "shop", "True Announced 192.0.2.1 is announced by L2 from node n2")
-	missing()
-	w.announces("n1")
-	w.announces("n2")
-	w.announces("n1", byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 0))
-	w.says("the address is at n1 again", "shop", from)
-	w.Delete("speakers", "", "n1")
-	w.says("the Speaker was deleted", "shop", lost)
+		kubelets(corev1.ConditionUnknown)
+		w.says("no node is Ready", "shop", lost)
+		kubelets(corev1.ConditionTrue)
+		w.says("the node is Ready again", "shop", from)
+
+		ready := func(status metav1.ConditionStatus, reason string) {
+			w.EditSpeaker("n1", func(s *v1beta1.Speaker) {
+				s.Status.Conditions = []metav1.Condition{{Type: v1beta1.SpeakerReady, Status: status, Reason: reason}}
+			})
+		}
+		ready(metav1.ConditionFalse, v1beta1.ReasonNotAnnouncing)
+		w.says("its speaker is stopping", "shop", lost)
+		ready(metav1.ConditionFalse, "NotReady")
+		w.says("the speaker returned with a faulty interface", "shop", from)
+
+		missing := func(nodes ...string) {
+			for _, peer := range []string{"n2", "n3"} {
+				w.EditSpeaker(peer, func(s *v1beta1.Speaker) { s.Status.Gossip.Missing = nodes })
+			}
+		}
+		missing("n1")
+		w.says("the other speakers do not see it", "shop", lost)
+		w.announces("n2", byL2("n2", "192.0.2.1", v1beta1.RoleOwner, 0))
+		w.says("another node has taken over", "shop", "True Announced 192.0.2.1 is announced by L2 from node n2")
+		missing()
+		w.announces("n1")
+		w.announces("n2")
+		w.announces("n1", byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 0))
+		w.says("the address is at n1 again", "shop", from)
+		w.Delete("speakers", "", "n1")
+		w.says("the Speaker was deleted", "shop", lost)
+	})
 }
 
 func TestAnnouncedConditionsAreWrittenSlowlyAndChangedStatusFirst(t *testing.T) {
-	const n = 40
-	w := newWorld(t)
-	w.pool("lan", "192.0.2.0/24")
-	w.node("n1")
-	var all []reports.Announcement
-	for i := range n {
-		addr := fmt.Sprint("192.0.2.", i)
-		name := fmt.Sprint("s", i)
-		w.service(name, holding("lan", addr))
-		h := byL2("n1", addr, v1beta1.RoleOwner, 1)
-		h.Name = name
-		all = append(all, h)
-	}
-	w.announces("n1", all...)
-	w.start("")
-	wait.For(t, "all Services have been written once", func() bool { return serviceWrites(w) >= n })
-	first := time.Now()
-	before := serviceWrites(w)
-	wait.For(t, "all Services say who announces them", func() bool {
-		return !slices.ContainsFunc(w.Services(), func(svc *corev1.Service) bool { return service.Announced(svc) == nil })
-	})
-	took, wrote := time.Since(first), serviceWrites(w)-before
-	if most := int(took/announcedInterval) + 2; wrote > most {
-		t.Errorf("%d writes in %v are more than 20 a second", wrote, took)
-	}
-	if total := serviceWrites(w); total > 2*n {
-		t.Errorf("%d Services took %d writes", n, total)
-	}
-
-	// All addresses move, and the last one is no longer announced. This Service is written first.
-	w.node("n2")
-	lost := all[n-1].Announcement
-	lost.Role, lost.Protocol, lost.Reason, lost.Message = v1beta1.RoleNone, "", v1beta1.ReasonNoEndpoints, "no pod is ready"
-	w.announces("n2", all...)
-	w.says("the lost one", lost.Name, "False NoEndpoints "+lost.Address+" is not announced for this Service: no pod is ready")
-	moved := 0
-	for _, svc := range w.Services() {
-		if strings.Contains(service.Announced(svc).Message, "from node n2") {
-			moved++
+	virtual.Test(t, func(t *testing.T) {
+		const n = 40
+		w := newWorld(t)
+		w.pool("lan", "192.0.2.0/24")
+		w.node("n1")
+		var all []reports.Announcement
+		for i := range n {
+			addr := fmt.Sprint("192.0.2.", i)
+			name := fmt.Sprint("s", i)
+			w.service(name, holding("lan", addr))
+			h := byL2("n1", addr, v1beta1.RoleOwner, 1)
+			h.Name = name
+			all = append(all, h)
 		}
-	}
-	if moved > n/2 {
-		t.Errorf("%d others were written first", moved)
-	}
+		w.announces("n1", all...)
+		w.start("")
+		wait.For(t, "all Services have been written once", func() bool { return serviceWrites(w) >= n })
+		first := time.Now()
+		before := serviceWrites(w)
+		wait.For(t, "all Services say who announces them", func() bool {
+			return !slices.ContainsFunc(w.Services(), func(svc *corev1.Service) bool { return service.Announced(svc) == nil })
+		})
+		took, wrote := time.Since(first), serviceWrites(w)-before
+		if most := int(took/announcedInterval) + 2; wrote > most {
+			t.Errorf("%d writes in %v are more than 20 a second", wrote, took)
+		}
+		if total := serviceWrites(w); total > 2*n {
+			t.Errorf("%d Services took %d writes", n, total)
+		}
+
+		// All addresses move, and the last one is no longer announced. This Service is written first.
+		w.node("n2")
+		lost := all[n-1].Announcement
+		lost.Role, lost.Protocol, lost.Reason, lost.Message = v1beta1.RoleNone, "", v1beta1.ReasonNoEndpoints, "no pod is ready"
+		w.announces("n2", all...)
+		w.says("the lost one", lost.Name, "False NoEndpoints "+lost.Address+" is not announced for this Service: no pod is ready")
+		moved := 0
+		for _, svc := range w.Services() {
+			if strings.Contains(service.Announced(svc).Message, "from node n2") {
+				moved++
+			}
+		}
+		if moved > n/2 {
+			t.Errorf("%d others were written first", moved)
+		}
+	})
 }
 
 func TestBGPPeerReportsProblemsOfSpeakers(t *testing.T) {
-	w := newWorld(t)
-	asn := int64(64512)
-	for _, name := range []string{"tor", "fine"} {
-		p := &v1beta1.BGPPeer{}
-		p.Name = name
-		p.Spec.PeerAddress, p.Spec.MyASN, p.Spec.PeerASN = "198.51.100.1", &asn, &asn
-		w.Create("bgppeers", p)
-	}
-	w.start("")
-	of := func(name string) func() []metav1.Condition {
-		return func() []metav1.Condition { return w.Conditions("bgppeers", name) }
-	}
-	w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionTrue, "ResolvedRefs")
-	missing := v1beta1.BGPSession{Peer: "tor", State: "Waiting", Reason: "SecretNotFound", LastError: "Secret x not found in Herald's namespace: create it"}
-	for _, node := range []string{"n1", "n2"} {
-		s := &v1beta1.Speaker{}
-		s.Name = node
-		s.Status.Sessions = []v1beta1.BGPSession{missing, {Peer: "fine", State: "Idle", LastError: "connection refused"}}
-		w.Create("speakers", s)
-	}
-	w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionFalse, "SecretNotFound")
-	wait.For(t, "both nodes are named", func() bool {
-		for _, c := range w.Conditions("bgppeers", "tor") {
-			if c.Message == "nodes n1, n2: Secret x not found in Herald's namespace: create it" {
-				return true
-			}
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		asn := int64(64512)
+		for _, name := range []string{"tor", "fine"} {
+			p := &v1beta1.BGPPeer{}
+			p.Name = name
+			p.Spec.PeerAddress, p.Spec.MyASN, p.Spec.PeerASN = "198.51.100.1", &asn, &asn
+			w.Create("bgppeers", p)
 		}
-		return false
-	})
-	w.hasCondition("fine", of("fine"), config.ConditionResolvedRefs, metav1.ConditionTrue, "ResolvedRefs")
-	w.EditSpeaker("n2", func(s *v1beta1.Speaker) {
-		s.Status.Sessions[0].Reason, s.Status.Sessions[0].LastError = "NodeValueInvalid", "spec.myASNFrom: node n2: the Node has no label asn: add it"
-	})
-	wait.For(t, "both problems are reported", func() bool {
-		for _, c := range w.Conditions("bgppeers", "tor") {
-			if c.Message == "spec.myASNFrom: node n2: the Node has no label asn: add it; node n1: Secret x not found in Herald's namespace: create it" {
-				return true
-			}
+		w.start("")
+		of := func(name string) func() []metav1.Condition {
+			return func() []metav1.Condition { return w.Conditions("bgppeers", name) }
 		}
-		return false
+		w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionTrue, "ResolvedRefs")
+		missing := v1beta1.BGPSession{Peer: "tor", State: "Waiting", Reason: "SecretNotFound", LastError: "Secret x not found in Herald's namespace: create it"}
+		for _, node := range []string{"n1", "n2"} {
+			s := &v1beta1.Speaker{}
+			s.Name = node
+			s.Status.Sessions = []v1beta1.BGPSession{missing, {Peer: "fine", State: "Idle", LastError: "connection refused"}}
+			w.Create("speakers", s)
+		}
+		w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionFalse, "SecretNotFound")
+		wait.For(t, "both nodes are named", func() bool {
+			for _, c := range w.Conditions("bgppeers", "tor") {
+				if c.Message == "nodes n1, n2: Secret x not found in Herald's namespace: create it" {
+					return true
+				}
+			}
+			return false
+		})
+		w.hasCondition("fine", of("fine"), config.ConditionResolvedRefs, metav1.ConditionTrue, "ResolvedRefs")
+		w.EditSpeaker("n2", func(s *v1beta1.Speaker) {
+			s.Status.Sessions[0].Reason, s.Status.Sessions[0].LastError = "NodeValueInvalid", "spec.myASNFrom: node n2: the Node has no label asn: add it"
+		})
+		wait.For(t, "both problems are reported", func() bool {
+			for _, c := range w.Conditions("bgppeers", "tor") {
+				if c.Message == "spec.myASNFrom: node n2: the Node has no label asn: add it; node n1: Secret x not found in Herald's namespace: create it" {
+					return true
+				}
+			}
+			return false
+		})
+		w.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Sessions = nil })
+		w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Sessions = nil })
+		w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionTrue, "ResolvedRefs")
 	})
-	w.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Sessions = nil })
-	w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Sessions = nil })
-	w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionTrue, "ResolvedRefs")
 }
 
 func TestReasonWhyAServiceWasNeverAnnouncedIsAnEvent(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/service"
@@ -98,65 +99,69 @@ var (
 )
 
 func TestConfigMapConfigurationIsAppliedAndItsStatusWritten(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.configure(lan, l2, document("IPAddressPool overlap {addresses: [192.0.2.0/24]}"))
-	w.service("a")
-	w.start("")
-	w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
-	w.hasCondition("pool lan", w.documentConditions("IPAddressPool", "lan"), "Available", metav1.ConditionTrue, "AddressesAvailable")
-	w.hasCondition("pool overlap", w.documentConditions("IPAddressPool", "overlap"), "Accepted", metav1.ConditionFalse, "Overlap")
-	w.hasCondition("advertisement", w.documentConditions("L2Advertisement", "l2"), "ResolvedRefs", metav1.ConditionTrue, "ResolvedRefs")
-	w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", "IPAddressPool overlap: spec.addresses[0]")
-	wait.For(t, "addresses are counted", func() bool {
-		return slices.ContainsFunc(w.status().Objects, func(o namedStatus) bool {
-			return o.Name == "lan" && o.Status.IPv4 != nil && *o.Status.IPv4 == v1beta1.AddressCounts{Total: "4", Assigned: 1, Available: "3"}
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.configure(lan, l2, document("IPAddressPool overlap {addresses: [192.0.2.0/24]}"))
+		w.service("a")
+		w.start("")
+		w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
+		w.hasCondition("pool lan", w.documentConditions("IPAddressPool", "lan"), "Available", metav1.ConditionTrue, "AddressesAvailable")
+		w.hasCondition("pool overlap", w.documentConditions("IPAddressPool", "overlap"), "Accepted", metav1.ConditionFalse, "Overlap")
+		w.hasCondition("advertisement", w.documentConditions("L2Advertisement", "l2"), "ResolvedRefs", metav1.ConditionTrue, "ResolvedRefs")
+		w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", "IPAddressPool overlap: spec.addresses[0]")
+		wait.For(t, "addresses are counted", func() bool {
+			return slices.ContainsFunc(w.status().Objects, func(o namedStatus) bool {
+				return o.Name == "lan" && o.Status.IPv4 != nil && *o.Status.IPv4 == v1beta1.AddressCounts{Total: "4", Assigned: 1, Available: "3"}
+			})
 		})
-	})
-	for _, request := range w.Writes() {
-		if strings.Contains(request, "ipaddresspools") || strings.Contains(request, "advertisements") {
-			t.Errorf("asked for a resource that need not exist: %s", request)
+		for _, request := range w.Writes() {
+			if strings.Contains(request, "ipaddresspools") || strings.Contains(request, "advertisements") {
+				t.Errorf("asked for a resource that need not exist: %s", request)
+			}
 		}
-	}
-	if n := w.Lists("ipaddresspools"); n > 0 {
-		t.Errorf("listed pools %d times", n)
-	}
+		if n := w.Lists("ipaddresspools"); n > 0 {
+			t.Errorf("listed pools %d times", n)
+		}
+	})
 }
 
 func TestRejectedConfigMapLeavesPreviousOneInForce(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.configure(lan)
-	stop := w.start("")
-	w.service("a")
-	w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
-	w.keeps()
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.configure(lan)
+		stop := w.start("")
+		w.service("a")
+		w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
+		w.keeps()
 
-	w.configure(typo, wan)
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "InvalidDocument")
-	w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", `data["config.yaml"] line 4: IPAddressPool has no field spec.adresses`)
-	w.configIs("0", "1")
-	w.service("b")
-	w.shows("b", "192.0.2.1 @lan True:AddressAssigned")
-	stop()
+		w.configure(typo, wan)
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "InvalidDocument")
+		w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", `data["config.yaml"] line 4: IPAddressPool has no field spec.adresses`)
+		w.configIs("0", "1")
+		w.service("b")
+		w.shows("b", "192.0.2.1 @lan True:AddressAssigned")
+		stop()
 
-	// After a restart the accepted documents are still in force, and no event is repeated.
-	events := len(w.Events(configName))
-	w.start("")
-	w.service("c")
-	w.shows("c", "192.0.2.2 @lan True:AddressAssigned")
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "InvalidDocument")
-	if got := len(w.Events(configName)); got != events {
-		t.Errorf("the restart made %d events: %v", got-events, w.reasons(configName))
-	}
+		// After a restart the accepted documents are still in force, and no event is repeated.
+		events := len(w.Events(configName))
+		w.start("")
+		w.service("c")
+		w.shows("c", "192.0.2.2 @lan True:AddressAssigned")
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "InvalidDocument")
+		if got := len(w.Events(configName)); got != events {
+			t.Errorf("the restart made %d events: %v", got-events, w.reasons(configName))
+		}
 
-	w.configure(lan, wan)
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
-	w.hasEvent(configName, corev1.EventTypeNormal, "ConfigurationAccepted", "")
-	w.configIs("1", "1")
-	w.keeps()
-	if got, want := w.shown("a"), "192.0.2.0 @lan True:AddressAssigned"; got != want {
-		t.Errorf("a shows %q, want %q", got, want)
-	}
+		w.configure(lan, wan)
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
+		w.hasEvent(configName, corev1.EventTypeNormal, "ConfigurationAccepted", "")
+		w.configIs("1", "1")
+		w.keeps()
+		if got, want := w.shown("a"), "192.0.2.0 @lan True:AddressAssigned"; got != want {
+			t.Errorf("a shows %q, want %q", got, want)
+		}
+	})
 }
 
 // configIs checks the metrics of the configuration source.
@@ -175,88 +180,94 @@ herald_config_rejections_total `+rejections+`
 }
 
 func TestDeletedConfigMapLeavesConfigurationInForce(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.configure(lan)
-	stop := w.start("")
-	w.service("a")
-	w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
-	w.keeps()
-	w.Delete("configmaps", home, configName)
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "ConfigMapNotFound")
-	w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", "it may be empty")
-	w.service("b")
-	w.shows("b", "192.0.2.1 @lan True:AddressAssigned")
-	stop()
-	w.start("")
-	w.service("c")
-	w.shows("c", "192.0.2.2 @lan True:AddressAssigned")
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.configure(lan)
+		stop := w.start("")
+		w.service("a")
+		w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
+		w.keeps()
+		w.Delete("configmaps", home, configName)
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "ConfigMapNotFound")
+		w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", "it may be empty")
+		w.service("b")
+		w.shows("b", "192.0.2.1 @lan True:AddressAssigned")
+		stop()
+		w.start("")
+		w.service("c")
+		w.shows("c", "192.0.2.2 @lan True:AddressAssigned")
 
-	w.configure(lan)
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
+		w.configure(lan)
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
+	})
 }
 
 // The API server rejects the deletion of a pool object that is in use. Documents can disappear from a ConfigMap in many ways.
 func TestPoolInUseSurvivesRemovalOfItsDocument(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.configure(lan, wan)
-	c, stop := w.launch(20*time.Millisecond, "")
-	w.service("a", func(svc *corev1.Service) { svc.Annotations = map[string]string{service.AnnotationAddressPool: "lan"} })
-	w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
-	w.uses(c, "lan")
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.configure(lan, wan)
+		c, stop := w.launch(20*time.Millisecond, "")
+		w.service("a", func(svc *corev1.Service) { svc.Annotations = map[string]string{service.AnnotationAddressPool: "lan"} })
+		w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
+		w.uses(c, "lan")
 
-	w.EditConfigMap(home, configName, func(cm *corev1.ConfigMap) { cm.Data = nil })
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "PoolInUse")
-	w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", "IPAddressPool lan was removed, but Services still hold its addresses")
-	stop()
-	c, _ = w.launch(20*time.Millisecond, "")
-	w.service("b")
-	w.shows("b", "192.0.2.1 @lan True:AddressAssigned")
-	if got, want := w.shown("a"), "192.0.2.0 @lan True:AddressAssigned"; got != want {
-		t.Errorf("a shows %q, want %q", got, want)
-	}
+		w.EditConfigMap(home, configName, func(cm *corev1.ConfigMap) { cm.Data = nil })
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "PoolInUse")
+		w.hasEvent(configName, corev1.EventTypeWarning, "ConfigurationRejected", "IPAddressPool lan was removed, but Services still hold its addresses")
+		stop()
+		c, _ = w.launch(20*time.Millisecond, "")
+		w.service("b")
+		w.shows("b", "192.0.2.1 @lan True:AddressAssigned")
+		if got, want := w.shown("a"), "192.0.2.0 @lan True:AddressAssigned"; got != want {
+			t.Errorf("a shows %q, want %q", got, want)
+		}
 
-	// An unused pool can be removed, also one whose addresses have just been released.
-	w.configure(lan)
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
-	w.configure(wan)
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "PoolInUse")
-	w.Delete("services", "web", "a")
-	w.Delete("services", "web", "b")
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
-	w.service("c")
-	w.shows("c", "198.51.100.0 @wan True:AddressAssigned")
-	w.uses(c, "wan")
+		// An unused pool can be removed, also one whose addresses have just been released.
+		w.configure(lan)
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
+		w.configure(wan)
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionFalse, "PoolInUse")
+		w.Delete("services", "web", "a")
+		w.Delete("services", "web", "b")
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
+		w.service("c")
+		w.shows("c", "198.51.100.0 @wan True:AddressAssigned")
+		w.uses(c, "wan")
 
-	// An annotation permits the removal. Services keep addresses that another pool has.
-	released := strings.Replace(wan, "{name: wan}", `{name: wan, annotations: {heraldlb.io/allow-release: "true"}}`, 1)
-	w.configure(released)
-	w.keeps()
-	w.configure(strings.Replace(released, "name: wan", "name: internet", 1))
-	w.shows("c", "198.51.100.0 @internet True:AddressAssigned")
-	w.keeps()
-	w.configure("# nothing")
-	w.shows("c", "False:NoPools")
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
+		// An annotation permits the removal. Services keep addresses that another pool has.
+		released := strings.Replace(wan, "{name: wan}", `{name: wan, annotations: {heraldlb.io/allow-release: "true"}}`, 1)
+		w.configure(released)
+		w.keeps()
+		w.configure(strings.Replace(released, "name: wan", "name: internet", 1))
+		w.shows("c", "198.51.100.0 @internet True:AddressAssigned")
+		w.keeps()
+		w.configure("# nothing")
+		w.shows("c", "False:NoPools")
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Accepted", metav1.ConditionTrue, "Accepted")
+	})
 }
 
 // A write of the same documents with other pools in use is not a repetition.
 func TestChangeOfPoolsInUseIsNotARevertedWrite(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.configure(lan, wan)
-	c, stop := w.launch(20*time.Millisecond, "")
-	in := func(name, pool string) {
-		w.service(name, func(svc *corev1.Service) { svc.Annotations = map[string]string{service.AnnotationAddressPool: pool} })
-	}
-	in("a", "lan")
-	w.uses(c, "lan")
-	in("b", "wan")
-	w.uses(c, "lan,wan")
-	w.Delete("services", "web", "a")
-	w.uses(c, "wan")
-	stop()
-	if got := w.reasons(configName + "-accepted"); len(got) > 0 {
-		t.Errorf("events tell %q", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.configure(lan, wan)
+		c, stop := w.launch(20*time.Millisecond, "")
+		in := func(name, pool string) {
+			w.service(name, func(svc *corev1.Service) { svc.Annotations = map[string]string{service.AnnotationAddressPool: pool} })
+		}
+		in("a", "lan")
+		w.uses(c, "lan")
+		in("b", "wan")
+		w.uses(c, "lan,wan")
+		w.Delete("services", "web", "a")
+		w.uses(c, "wan")
+		stop()
+		if got := w.reasons(configName + "-accepted"); len(got) > 0 {
+			t.Errorf("events tell %q", got)
+		}
+	})
 }
 
 // uses waits until a controller has read that these pools are in use.
@@ -270,31 +281,33 @@ func (w *world) uses(c *Controller, pools string) {
 
 // Documents have no creation time. The controller's copy shows which ones were in force first.
 func TestConflictingDocumentLeavesAcceptedOnesInForce(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.configure(wan)
-	stop := w.start("")
-	w.service("shop")
-	w.shows("shop", "198.51.100.0 @wan True:AddressAssigned")
-	w.keeps()
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.configure(wan)
+		stop := w.start("")
+		w.service("shop")
+		w.shows("shop", "198.51.100.0 @wan True:AddressAssigned")
+		w.keeps()
 
-	guest := document("IPAddressPool guest {addresses: [198.51.100.0/28]}") // sorts before wan
-	edited := document("IPAddressPool wan {addresses: [198.51.100.9-198.51.100.1]}")
-	for _, documents := range [][]string{{wan, guest}, {edited, guest}} {
-		w.configure(documents...)
-		w.hasCondition("pool guest", w.documentConditions("IPAddressPool", "guest"), "Accepted", metav1.ConditionFalse, "Overlap")
-		wait.For(t, "the document of wan that is in force is kept, and none of guest", func() bool {
-			kept := w.ConfigMap(home, configName+"-accepted").Data["config.yaml"]
-			return strings.Contains(kept, wan) && !strings.Contains(kept, "guest") && !strings.Contains(kept, "198.51.100.9")
-		})
-		stop()
-		stop = w.start("")
-	}
-	w.hasCondition("pool wan", w.documentConditions("IPAddressPool", "wan"), "Accepted", metav1.ConditionFalse, "InvalidAddresses")
-	w.service("late")
-	w.shows("late", "198.51.100.1 @wan True:AddressAssigned")
-	if got, want := w.shown("shop"), "198.51.100.0 @wan True:AddressAssigned"; got != want {
-		t.Errorf("shop shows %q, want %q", got, want)
-	}
+		guest := document("IPAddressPool guest {addresses: [198.51.100.0/28]}") // sorts before wan
+		edited := document("IPAddressPool wan {addresses: [198.51.100.9-198.51.100.1]}")
+		for _, documents := range [][]string{{wan, guest}, {edited, guest}} {
+			w.configure(documents...)
+			w.hasCondition("pool guest", w.documentConditions("IPAddressPool", "guest"), "Accepted", metav1.ConditionFalse, "Overlap")
+			wait.For(t, "the document of wan that is in force is kept, and none of guest", func() bool {
+				kept := w.ConfigMap(home, configName+"-accepted").Data["config.yaml"]
+				return strings.Contains(kept, wan) && !strings.Contains(kept, "guest") && !strings.Contains(kept, "198.51.100.9")
+			})
+			stop()
+			stop = w.start("")
+		}
+		w.hasCondition("pool wan", w.documentConditions("IPAddressPool", "wan"), "Accepted", metav1.ConditionFalse, "InvalidAddresses")
+		w.service("late")
+		w.shows("late", "198.51.100.1 @wan True:AddressAssigned")
+		if got, want := w.shown("shop"), "198.51.100.0 @wan True:AddressAssigned"; got != want {
+			t.Errorf("shop shows %q, want %q", got, want)
+		}
+	})
 }
 
 func TestWithoutConfigurationNoAddressChanges(t *testing.T) {
@@ -302,7 +315,7 @@ func TestWithoutConfigurationNoAddressChanges(t *testing.T) {
 		"missing": func(*world) {},
 		"broken":  func(w *world) { w.configure(typo) },
 	} {
-		t.Run(what, func(t *testing.T) {
+		virtual.Run(t, what, func(t *testing.T) {
 			w := newConfigMapWorld(t)
 			prepare(w)
 			w.service("holder", holding("lan", "192.0.2.3"))
@@ -331,38 +344,42 @@ func TestWithoutConfigurationNoAddressChanges(t *testing.T) {
 
 // Speakers have no CRDs in which they could report their subnets.
 func TestConfigMapAvoidsNetworkAndBroadcastAddresses(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.Create("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: corev1.NodeStatus{
-		Addresses: []corev1.NodeAddress{{Type: corev1.NodeHostName, Address: "n1"}, {Type: corev1.NodeInternalIP, Address: "192.0.2.11"}},
-	}})
-	w.configure(document("IPAddressPool lan {addresses: [192.0.2.0/31, 192.0.2.255/32]}"))
-	w.start("")
-	w.service("a")
-	w.shows("a", "192.0.2.1 @lan True:AddressAssigned")
-	w.service("b")
-	w.shows("b", "False:PoolExhausted")
-	w.service("asks", func(svc *corev1.Service) { svc.Spec.LoadBalancerIP = "192.0.2.255" }) // a request is granted, because the subnet may be larger
-	w.shows("asks", "192.0.2.255 @lan True:AddressAssigned")
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.Create("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: corev1.NodeStatus{
+			Addresses: []corev1.NodeAddress{{Type: corev1.NodeHostName, Address: "n1"}, {Type: corev1.NodeInternalIP, Address: "192.0.2.11"}},
+		}})
+		w.configure(document("IPAddressPool lan {addresses: [192.0.2.0/31, 192.0.2.255/32]}"))
+		w.start("")
+		w.service("a")
+		w.shows("a", "192.0.2.1 @lan True:AddressAssigned")
+		w.service("b")
+		w.shows("b", "False:PoolExhausted")
+		w.service("asks", func(svc *corev1.Service) { svc.Spec.LoadBalancerIP = "192.0.2.255" }) // a request is granted, because the subnet may be larger
+		w.shows("asks", "192.0.2.255 @lan True:AddressAssigned")
+	})
 }
 
 // The copy has additional annotations, so it may be too large although the ConfigMap is not.
 func TestFailureToKeepDocumentsIsReported(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.configure(lan)
-	w.start("")
-	w.keeps()
-	w.Fault(func(r *http.Request) int {
-		if r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "-accepted") {
-			return http.StatusRequestEntityTooLarge
-		}
-		return 0
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.configure(lan)
+		w.start("")
+		w.keeps()
+		w.Fault(func(r *http.Request) int {
+			if r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "-accepted") {
+				return http.StatusRequestEntityTooLarge
+			}
+			return 0
+		})
+		w.configure(lan, wan)
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Kept", metav1.ConditionFalse, eventWriteRefused)
+		w.hasEvent(configName, corev1.EventTypeWarning, eventWriteRefused, "No copy of the configuration in force can be kept")
+		w.Fault(nil)
+		w.keeps()
+		w.hasCondition("the ConfigMap", w.wholeConditions, "Kept", metav1.ConditionTrue, "Kept")
 	})
-	w.configure(lan, wan)
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Kept", metav1.ConditionFalse, eventWriteRefused)
-	w.hasEvent(configName, corev1.EventTypeWarning, eventWriteRefused, "No copy of the configuration in force can be kept")
-	w.Fault(nil)
-	w.keeps()
-	w.hasCondition("the ConfigMap", w.wholeConditions, "Kept", metav1.ConditionTrue, "Kept")
 }
 
 func TestStatusOfManyDocumentsFitsIntoConfigMap(t *testing.T) {
@@ -426,11 +443,13 @@ func heap() uint64 {
 }
 
 func TestObjectBeyondLimitsOfAPIServerIsAcceptedWithWarning(t *testing.T) {
-	w := newConfigMapWorld(t)
-	w.configure(document("IPAddressPool lan {addresses: [" + strings.Repeat("192.0.2.0/24, ", 1025) + "]}"))
-	w.start("")
-	wait.For(t, "the pool is accepted with a warning", func() bool {
-		c := meta.FindStatusCondition(w.documentConditions("IPAddressPool", "lan")(), "Accepted")
-		return c != nil && c.Status == metav1.ConditionTrue && strings.Contains(c.Message, "spec.addresses: has 1025 entries")
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		w.configure(document("IPAddressPool lan {addresses: [" + strings.Repeat("192.0.2.0/24, ", 1025) + "]}"))
+		w.start("")
+		wait.For(t, "the pool is accepted with a warning", func() bool {
+			c := meta.FindStatusCondition(w.documentConditions("IPAddressPool", "lan")(), "Accepted")
+			return c != nil && c.Status == metav1.ConditionTrue && strings.Contains(c.Message, "spec.addresses: has 1025 entries")
+		})
 	})
 }

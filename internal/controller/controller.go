@@ -153,6 +153,7 @@ func (c *Controller) caches() []cache.SharedIndexInformer {
 func (c *Controller) Run(ctx, held context.Context) error {
 	c.prepare()
 	defer c.forget()
+	defer c.queue.ShutDown() // also if no worker starts
 	stop, err := c.addHandlers()
 	if err != nil && ctx.Err() != nil {
 		return nil // the caches have stopped too

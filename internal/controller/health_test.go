@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/watchdog"
 )
@@ -27,12 +28,14 @@ func TestHangingControllerIsNotHealthy(t *testing.T) {
 
 // If a controller is stopped while it becomes the leader, its caches have stopped too.
 func TestStoppedControllerReturnsNoError(t *testing.T) {
-	c, stop := newWorld(t).launch(time.Millisecond, "")
-	wait.For(t, "the controller has read everything", func() bool { return c.Ready() == nil })
-	stop()
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := c.Run(ctx, ctx); err != nil {
-		t.Error(err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		c, stop := newWorld(t).launch(time.Millisecond, "")
+		wait.For(t, "the controller has read everything", func() bool { return c.Ready() == nil })
+		stop()
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := c.Run(ctx, ctx); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -43,10 +43,8 @@ type world struct {
 	unsettledDelay time.Duration
 }
 
-func newWorld(t *testing.T) *world { return worldOf(t, kubetest.New(t)) }
-
-func worldOf(t *testing.T, api *kubetest.API) *world {
-	return &world{API: api, t: t, source: func(c *kube.Client, _ prometheus.Registerer) kube.ConfigSource { return c.ConfigObjects() }}
+func newWorld(t *testing.T) *world {
+	return &world{API: kubetest.New(t), t: t, source: func(c *kube.Client, _ prometheus.Registerer) kube.ConfigSource { return c.ConfigObjects() }}
 }
 
 // start runs a controller until the test ends or stop is called. stop waits for its end.

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/reports"
@@ -267,48 +268,50 @@ func TestMACAddressesNeverChange(t *testing.T) {
 }
 
 func TestLeasesSurviveTheControllerAndTheirStatus(t *testing.T) {
-	w := newWorld(t)
-	pool := &v1beta1.IPAddressPool{Spec: v1beta1.IPAddressPoolSpec{DHCP: &v1beta1.PoolDHCP{}}}
-	pool.Name = "lan"
-	w.Create("ipaddresspools", pool)
-	w.node("n1")
-	stop := w.start("")
-	w.service("shop")
-	w.shows("shop", "False:WaitingForDHCP")
-	var listed v1beta1.PoolLease
-	lists := func(address string) {
-		t.Helper()
-		wait.For(t, "the pool lists a lease with the address "+address, func() bool {
-			all := w.Pool("lan").Status.Leases
-			if len(all) != 1 || listed.MAC != "" && all[0].MAC != listed.MAC {
-				return false
-			}
-			listed = all[0]
-			return listed.Address == address
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		pool := &v1beta1.IPAddressPool{Spec: v1beta1.IPAddressPoolSpec{DHCP: &v1beta1.PoolDHCP{}}}
+		pool.Name = "lan"
+		w.Create("ipaddresspools", pool)
+		w.node("n1")
+		stop := w.start("")
+		w.service("shop")
+		w.shows("shop", "False:WaitingForDHCP")
+		var listed v1beta1.PoolLease
+		lists := func(address string) {
+			t.Helper()
+			wait.For(t, "the pool lists a lease with the address "+address, func() bool {
+				all := w.Pool("lan").Status.Leases
+				if len(all) != 1 || listed.MAC != "" && all[0].MAC != listed.MAC {
+					return false
+				}
+				listed = all[0]
+				return listed.Address == address
+			})
+		}
+		lists("")
+		w.EditSpeaker("n1", func(s *v1beta1.Speaker) {
+			s.Status.Interfaces = []v1beta1.SpeakerInterface{{Name: "eth0", Subnets: []string{"192.0.2.0/24"}}}
+			s.Status.Leases = []v1beta1.LeaseReport{{MAC: listed.MAC, State: v1beta1.LeaseBound, Address: "192.0.2.50"}}
 		})
-	}
-	lists("")
-	w.EditSpeaker("n1", func(s *v1beta1.Speaker) {
-		s.Status.Interfaces = []v1beta1.SpeakerInterface{{Name: "eth0", Subnets: []string{"192.0.2.0/24"}}}
-		s.Status.Leases = []v1beta1.LeaseReport{{MAC: listed.MAC, State: v1beta1.LeaseBound, Address: "192.0.2.50"}}
+		w.shows("shop", "192.0.2.50 @lan True:AddressAssigned")
+		lists("192.0.2.50")
+		w.hasEvent("shop", corev1.EventTypeNormal, eventAddressAssigned, "192.0.2.50")
+		if slices.Contains(w.reasons("shop"), eventAllocationFailed) {
+			t.Error("the wait for the server was reported as a failure")
+		}
+
+		stop()
+		w.EditPoolStatus("lan", func(p *v1beta1.IPAddressPool) { p.Status.Leases = nil })
+		stop = w.start("")
+		lists("192.0.2.50")
+
+		stop()
+		w.EditPool("lan", func(p *v1beta1.IPAddressPool) { p.Spec.DHCP.Hostname = "not valid" })
+		w.start("")
+		w.hasCondition("the pool", w.poolConditions("lan"),
+			config.ConditionAccepted, metav1.ConditionFalse, config.ReasonInvalidValue)
+		lists("192.0.2.50")
+		w.shows("shop", "192.0.2.50 @lan True:AddressAssigned")
 	})
-	w.shows("shop", "192.0.2.50 @lan True:AddressAssigned")
-	lists("192.0.2.50")
-	w.hasEvent("shop", corev1.EventTypeNormal, eventAddressAssigned, "192.0.2.50")
-	if slices.Contains(w.reasons("shop"), eventAllocationFailed) {
-		t.Error("the wait for the server was reported as a failure")
-	}
-
-	stop()
-	w.EditPoolStatus("lan", func(p *v1beta1.IPAddressPool) { p.Status.Leases = nil })
-	stop = w.start("")
-	lists("192.0.2.50")
-
-	stop()
-	w.EditPool("lan", func(p *v1beta1.IPAddressPool) { p.Spec.DHCP.Hostname = "not valid" })
-	w.start("")
-	w.hasCondition("the pool", w.poolConditions("lan"),
-		config.ConditionAccepted, metav1.ConditionFalse, config.ReasonInvalidValue)
-	lists("192.0.2.50")
-	w.shows("shop", "192.0.2.50 @lan True:AddressAssigned")
 }

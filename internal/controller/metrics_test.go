@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/ipam"
 	registry "heraldlb.io/herald/internal/metrics"
@@ -50,31 +51,32 @@ func (w *world) series(when, want string, names ...string) {
 }
 
 func TestSeriesEndWithTheirObjects(t *testing.T) {
-	w := newWorld(t)
-	w.perService = true
-	node := &corev1.Node{}
-	node.Name, node.Status.Addresses = "n1", []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.2"}}
-	w.Create("nodes", node)
-	w.pool("lan", "192.0.2.0-192.0.2.2")
-	w.pool("typo", "192.0.2.300/31")
-	w.service("a")
-	w.start("")
-	w.service("b")
-	w.service("c")
-	services := []string{"herald_service_allocated", "herald_service_address_info", "herald_service_series_omitted"}
-	w.series("with a full pool", `
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.perService = true
+		node := &corev1.Node{}
+		node.Name, node.Status.Addresses = "n1", []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.2"}}
+		w.Create("nodes", node)
+		w.pool("lan", "192.0.2.0-192.0.2.2")
+		w.pool("typo", "192.0.2.300/31")
+		w.service("a")
+		w.start("")
+		w.service("b")
+		w.service("c")
+		services := []string{"herald_service_allocated", "herald_service_address_info", "herald_service_series_omitted"}
+		w.series("with a full pool", `
 		herald_service_address_info{address="192.0.2.0",namespace="web",pool="lan",service="a"} 1
 		herald_service_address_info{address="192.0.2.1",namespace="web",pool="lan",service="b"} 1
 		herald_service_allocated{namespace="web",reason="AddressAssigned",service="a"} 1
 		herald_service_allocated{namespace="web",reason="AddressAssigned",service="b"} 1
 		herald_service_allocated{namespace="web",reason="PoolExhausted",service="c"} 0
 		herald_service_series_omitted 0`, services...)
-	w.series("with two pools", `
+		w.series("with two pools", `
 		herald_pool_addresses{family="IPv4",pool="lan"} 2
 		herald_pool_addresses_in_use{family="IPv4",pool="lan"} 2
 		herald_pool_addresses_outside{family="IPv4",pool="lan"} 0`,
-		"herald_pool_addresses", "herald_pool_addresses_in_use", "herald_pool_addresses_outside")
-	w.series("with a pool at fault", `
+			"herald_pool_addresses", "herald_pool_addresses_in_use", "herald_pool_addresses_outside")
+		w.series("with a pool at fault", `
 		herald_config_objects{kind="BFDProfile",state="accepted"} 0
 		herald_config_objects{kind="BFDProfile",state="refused"} 0
 		herald_config_objects{kind="BGPAdvertisement",state="accepted"} 0
@@ -88,23 +90,25 @@ func TestSeriesEndWithTheirObjects(t *testing.T) {
 		herald_config_objects{kind="L2Advertisement",state="accepted"} 0
 		herald_config_objects{kind="L2Advertisement",state="refused"} 0`, "herald_config_objects")
 
-	for _, name := range []string{"a", "b", "c"} {
-		w.Delete("services", "web", name)
-	}
-	w.Delete("ipaddresspools", "", "lan")
-	w.series("without a Service", `herald_service_series_omitted 0`, services...)
-	w.series("without a pool", ``, "herald_pool_addresses", "herald_pool_addresses_in_use", "herald_pool_addresses_outside")
+		for _, name := range []string{"a", "b", "c"} {
+			w.Delete("services", "web", name)
+		}
+		w.Delete("ipaddresspools", "", "lan")
+		w.series("without a Service", `herald_service_series_omitted 0`, services...)
+		w.series("without a pool", ``, "herald_pool_addresses", "herald_pool_addresses_in_use", "herald_pool_addresses_outside")
+	})
 }
 
 // The process continues as a standby controller, and the next leader reports the same Services.
 func TestFormerLeaderReportsNoServicesAndPools(t *testing.T) {
-	w := newWorld(t)
-	w.pool("lan", "192.0.2.0/31")
-	w.service("a")
-	stop := w.start("")
-	w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
-	stop()
-	w.series("after that", `
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.pool("lan", "192.0.2.0/31")
+		w.service("a")
+		stop := w.start("")
+		w.shows("a", "192.0.2.0 @lan True:AddressAssigned")
+		stop()
+		w.series("after that", `
 		herald_controller_leading 0
 		herald_services{state="assigned"} 0
 		herald_services{state="leaving"} 0
@@ -112,26 +116,29 @@ func TestFormerLeaderReportsNoServicesAndPools(t *testing.T) {
 		herald_services{state="served_by_other"} 0
 		herald_services{state="waiting"} 0
 		herald_write_queue_depth 0`,
-		"herald_controller_leading", "herald_services", "herald_pool_addresses", "herald_pool_addresses_in_use", "herald_config_objects", "herald_write_queue_depth")
+			"herald_controller_leading", "herald_services", "herald_pool_addresses", "herald_pool_addresses_in_use", "herald_config_objects", "herald_write_queue_depth")
+	})
 }
 
 func TestOnlyFirstAddressCountsAsWaitingTime(t *testing.T) {
-	w := newWorld(t)
-	w.pool("lan", "192.0.2.0/31")
-	w.service("held", holding("lan", "192.0.2.0"))
-	w.start("")
-	w.service("new")
-	w.shows("new", "192.0.2.1 @lan True:AddressAssigned")
-	w.Delete("ipaddresspools", "", "lan")
-	w.shows("new", "False:NoPools")
-	w.pool("other", "198.51.100.0/31")
-	w.shows("new", "198.51.100.1 @other True:AddressAssigned")
-	for _, name := range []string{"herald_service_address_duration_seconds", "herald_assignment_duration_seconds"} {
-		want := name + "_count 1"
-		if all := scrape(t, w.registry); !strings.Contains(all, want+"\n") {
-			t.Errorf("want %s, of its first address, in\n%s", want, all)
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.pool("lan", "192.0.2.0/31")
+		w.service("held", holding("lan", "192.0.2.0"))
+		w.start("")
+		w.service("new")
+		w.shows("new", "192.0.2.1 @lan True:AddressAssigned")
+		w.Delete("ipaddresspools", "", "lan")
+		w.shows("new", "False:NoPools")
+		w.pool("other", "198.51.100.0/31")
+		w.shows("new", "198.51.100.1 @other True:AddressAssigned")
+		for _, name := range []string{"herald_service_address_duration_seconds", "herald_assignment_duration_seconds"} {
+			want := name + "_count 1"
+			if all := scrape(t, w.registry); !strings.Contains(all, want+"\n") {
+				t.Errorf("want %s, of its first address, in\n%s", want, all)
+			}
 		}
-	}
+	})
 }
 
 // fixed collects the metrics of given Services.

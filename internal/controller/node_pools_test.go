@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/service"
@@ -68,178 +69,196 @@ const (
 )
 
 func TestEachPortOnNodesHasOneService(t *testing.T) {
-	w := withNodePool(t)
-	stop := w.start("")
-	w.service("old", onPort(81))
-	w.shows("old", onBothNodes)
-	w.service("shop", onPort(80))
-	w.shows("shop", onBothNodes)
-	if given := service.Given(w.Service("web", "shop")); given != nil {
-		t.Errorf("speakers would announce %v", given)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		stop := w.start("")
+		w.service("old", onPort(81))
+		w.shows("old", onBothNodes)
+		w.service("shop", onPort(80))
+		w.shows("shop", onBothNodes)
+		if given := service.Given(w.Service("web", "shop")); given != nil {
+			t.Errorf("speakers would announce %v", given)
+		}
 
-	w.EditService("web", "old", onPort(80)) // its age does not let it take the port away
-	w.shows("old", "False:PortInUse")
-	w.hasEvent("old", corev1.EventTypeWarning, eventAllocationFailed, "held by Service web/shop")
-	stop()
-	w.start("")
-	w.service("far", onPort(10000))
-	w.shows("far", "False:PortNotAllowed")
-	w.shows("shop", onBothNodes)
+		w.EditService("web", "old", onPort(80)) // its age does not let it take the port away
+		w.shows("old", "False:PortInUse")
+		w.hasEvent("old", corev1.EventTypeWarning, eventAllocationFailed, "held by Service web/shop")
+		stop()
+		w.start("")
+		w.service("far", onPort(10000))
+		w.shows("far", "False:PortNotAllowed")
+		w.shows("shop", onBothNodes)
 
-	w.EditService("web", "shop", onPort(22))
-	w.shows("shop", "False:PortNotAllowed")
-	w.shows("old", onBothNodes)
+		w.EditService("web", "shop", onPort(22))
+		w.shows("shop", "False:PortNotAllowed")
+		w.shows("old", onBothNodes)
+	})
 }
 
 func TestNodeThatIsNotReadyLeavesTheStatusUnlessItIsTheLast(t *testing.T) {
-	w := withNodePool(t)
-	w.start("")
-	w.service("shop", onPort(80))
-	w.shows("shop", onBothNodes)
-	w.EditNode("n1", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionFalse })
-	w.nodeAt("n3", "192.0.2.13")  // its address shows that the controller has also seen the change of n1
-	w.shows("shop", onThreeNodes) // only the kubelet has failed
-	w.Delete("nodes", "", "n3")
-	w.Delete("speakers", "", "n3")
-	w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Gossip.Missing = []string{"n1"} })
-	w.shows("shop", "192.0.2.12 @nodes True:AddressAssigned")
-	w.Delete("nodes", "", "n2")
-	w.shows("shop", "192.0.2.11 @nodes True:AddressAssigned")
-	w.EditNode("n1", func(n *corev1.Node) {
-		n.Status.Addresses = append(n.Status.Addresses, corev1.NodeAddress{Type: corev1.NodeExternalIP, Address: "203.0.113.1"})
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.start("")
+		w.service("shop", onPort(80))
+		w.shows("shop", onBothNodes)
+		w.EditNode("n1", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionFalse })
+		w.nodeAt("n3", "192.0.2.13")  // its address shows that the controller has also seen the change of n1
+		w.shows("shop", onThreeNodes) // only the kubelet has failed
+		w.Delete("nodes", "", "n3")
+		w.Delete("speakers", "", "n3")
+		w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Gossip.Missing = []string{"n1"} })
+		w.shows("shop", "192.0.2.12 @nodes True:AddressAssigned")
+		w.Delete("nodes", "", "n2")
+		w.shows("shop", "192.0.2.11 @nodes True:AddressAssigned")
+		w.EditNode("n1", func(n *corev1.Node) {
+			n.Status.Addresses = append(n.Status.Addresses, corev1.NodeAddress{Type: corev1.NodeExternalIP, Address: "203.0.113.1"})
+		})
+		w.shows("shop", "203.0.113.1 @nodes True:AddressAssigned")
+		w.Delete("ipaddresspools", "", "nodes")
+		w.shows("shop", "False:NoPools")
 	})
-	w.shows("shop", "203.0.113.1 @nodes True:AddressAssigned")
-	w.Delete("ipaddresspools", "", "nodes")
-	w.shows("shop", "False:NoPools")
 }
 
 func TestServiceMovesBetweenNodesAndAnotherPoolOnlyIfItCan(t *testing.T) {
-	w := withNodePool(t)
-	w.pool("lan", "192.0.2.1")
-	w.start("")
-	w.service("ssh", onPort(22))
-	w.shows("ssh", "192.0.2.1 @lan True:AddressAssigned") // lan is the first pool
-	w.EditService("web", "ssh", fromPool("nodes"))
-	w.shows("ssh", "192.0.2.1 @lan False:PortNotAllowed")
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.pool("lan", "192.0.2.1")
+		w.start("")
+		w.service("ssh", onPort(22))
+		w.shows("ssh", "192.0.2.1 @lan True:AddressAssigned") // lan is the first pool
+		w.EditService("web", "ssh", fromPool("nodes"))
+		w.shows("ssh", "192.0.2.1 @lan False:PortNotAllowed")
 
-	w.service("shop", onPort(80), fromPool("nodes"))
-	w.shows("shop", onBothNodes)
-	w.EditService("web", "shop", fromPool("lan"))
-	w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:PoolExhausted")
+		w.service("shop", onPort(80), fromPool("nodes"))
+		w.shows("shop", onBothNodes)
+		w.EditService("web", "shop", fromPool("lan"))
+		w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:PoolExhausted")
 
-	w.EditService("web", "ssh", onPort(2222))
-	w.shows("ssh", onBothNodes)
-	w.shows("shop", "192.0.2.1 @lan True:AddressAssigned")
+		w.EditService("web", "ssh", onPort(2222))
+		w.shows("ssh", onBothNodes)
+		w.shows("shop", "192.0.2.1 @lan True:AddressAssigned")
+	})
 }
 
 func TestServiceOfServiceLBGetsTheAddressesOfNodes(t *testing.T) {
-	w := withNodePool(t)
-	w.k3sServer("server", `["server","--disable","servicelb"]`)
-	w.servedByServiceLB("traefik")
-	w.start("")
-	w.shows("traefik", onBothNodes)
-	w.EditService("web", "traefik", onPort(22))
-	wait.For(t, "the Service has no address", func() bool {
-		return len(w.Service("web", "traefik").Status.LoadBalancer.Ingress) == 0
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.k3sServer("server", `["server","--disable","servicelb"]`)
+		w.servedByServiceLB("traefik")
+		w.start("")
+		w.shows("traefik", onBothNodes)
+		w.EditService("web", "traefik", onPort(22))
+		wait.For(t, "the Service has no address", func() bool {
+			return len(w.Service("web", "traefik").Status.LoadBalancer.Ingress) == 0
+		})
 	})
 }
 
 func TestPolicyLocalListsOnlyNodesWithAnEndpoint(t *testing.T) {
-	const (
-		onFirst  = "192.0.2.11 @nodes True:AddressAssigned"
-		onSecond = "192.0.2.12 @nodes True:AddressAssigned"
-	)
-	w := withNodePool(t)
-	stop := w.start("")
-	removeFirst := w.endpoint("shop", "n1")
-	w.service("shop", onPort(80), func(svc *corev1.Service) {
-		svc.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
-		svc.Spec.Selector = map[string]string{"app": "shop"}
+	virtual.Test(t, func(t *testing.T) {
+		const (
+			onFirst  = "192.0.2.11 @nodes True:AddressAssigned"
+			onSecond = "192.0.2.12 @nodes True:AddressAssigned"
+		)
+		w := withNodePool(t)
+		stop := w.start("")
+		removeFirst := w.endpoint("shop", "n1")
+		w.service("shop", onPort(80), func(svc *corev1.Service) {
+			svc.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+			svc.Spec.Selector = map[string]string{"app": "shop"}
+		})
+		w.shows("shop", onFirst)
+		w.says("with a pod", "shop", "True Announced The nodes announce their own addresses")
+		w.hasCounts("nodes", "2 1 2 0", "none") // so that the pool cannot be deleted
+
+		stop()
+		removeFirst()
+		w.start("")
+		w.says("while the pod restarts", "shop", "False NoEndpoints The Service has no ready endpoint")
+		w.shows("shop", onFirst)
+
+		w.EditNode("n2", func(n *corev1.Node) { n.Annotations = map[string]string{cluster.AnnotationDrain: "true"} })
+		w.endpoint("shop", "n2")
+		w.shows("shop", onSecond) // a drained node is better than one without a pod
+		w.endpoint("shop", "n1")
+		w.shows("shop", onFirst)
 	})
-	w.shows("shop", onFirst)
-	w.says("with a pod", "shop", "True Announced The nodes announce their own addresses")
-	w.hasCounts("nodes", "2 1 2 0", "none") // so that the pool cannot be deleted
-
-	stop()
-	removeFirst()
-	w.start("")
-	w.says("while the pod restarts", "shop", "False NoEndpoints The Service has no ready endpoint")
-	w.shows("shop", onFirst)
-
-	w.EditNode("n2", func(n *corev1.Node) { n.Annotations = map[string]string{cluster.AnnotationDrain: "true"} })
-	w.endpoint("shop", "n2")
-	w.shows("shop", onSecond) // a drained node is better than one without a pod
-	w.endpoint("shop", "n1")
-	w.shows("shop", onFirst)
 }
 
 func TestServiceKeepsTheAddressesOfNodesWhenItCannotGetMore(t *testing.T) {
-	w := withNodePool(t)
-	w.nodePool("secure", "443")
-	w.start("")
-	w.service("shop", onPort(80), fromPool("nodes"))
-	w.shows("shop", onBothNodes)
-	w.EditService("web", "shop", fromPool("secure"))
-	w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:PortNotAllowed")
-	w.EditService("web", "shop", wants(corev1.IPFamilyPolicyRequireDualStack, v4, v6))
-	w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:NoNodes")
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.nodePool("secure", "443")
+		w.start("")
+		w.service("shop", onPort(80), fromPool("nodes"))
+		w.shows("shop", onBothNodes)
+		w.EditService("web", "shop", fromPool("secure"))
+		w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:PortNotAllowed")
+		w.EditService("web", "shop", wants(corev1.IPFamilyPolicyRequireDualStack, v4, v6))
+		w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:NoNodes")
+	})
 }
 
 func TestNoNewServiceGetsAddressesOfNodesWithIPVS(t *testing.T) {
-	w := withNodePool(t)
-	w.start("")
-	w.service("old", onPort(81))
-	w.shows("old", onBothNodes)
-	w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.IPVS = true })
-	w.hasCondition("the pool", w.poolConditions("nodes"), conditionAvailable, metav1.ConditionFalse, "ProxyUsesIPVS")
-	w.service("shop", onPort(80))
-	w.shows("shop", "False:ProxyUsesIPVS")
-	w.shows("old", onBothNodes)
-	w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.IPVS = false })
-	w.shows("shop", onBothNodes)
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.start("")
+		w.service("old", onPort(81))
+		w.shows("old", onBothNodes)
+		w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.IPVS = true })
+		w.hasCondition("the pool", w.poolConditions("nodes"), conditionAvailable, metav1.ConditionFalse, "ProxyUsesIPVS")
+		w.service("shop", onPort(80))
+		w.shows("shop", "False:ProxyUsesIPVS")
+		w.shows("old", onBothNodes)
+		w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.IPVS = false })
+		w.shows("shop", onBothNodes)
+	})
 }
 
 func TestStandbyRemovesADeadNodeWithoutALeader(t *testing.T) {
-	w := withNodePool(t)
-	w.nodeAt("n3", "192.0.2.13")
-	stop := w.start("")
-	w.service("shop", onPort(80))
-	w.shows("shop", onThreeNodes)
-	stop()
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.nodeAt("n3", "192.0.2.13")
+		stop := w.start("")
+		w.service("shop", onPort(80))
+		w.shows("shop", onThreeNodes)
+		stop()
 
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
-	client := w.Client()
-	c := New(Options{
-		Client: client, Config: client.ConfigObjects(), Logger: log.NewNopLogger(), Registry: prometheus.NewRegistry(),
-	})
-	if err := c.Start(ctx); err != nil {
-		t.Fatal(err)
-	}
-	running.Go(func() { c.StandBy(ctx, func() bool { return false }) })
-	for _, witness := range []string{"n1", "n2"} {
-		w.EditSpeaker(witness, func(s *v1beta1.Speaker) {
-			s.Status.Gossip.Majority, s.Status.Unreachable = true, []v1beta1.UnreachableNode{{Node: "n3"}}
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		client := w.Client()
+		c := New(Options{
+			Client: client, Config: client.ConfigObjects(), Logger: log.NewNopLogger(), Registry: prometheus.NewRegistry(),
 		})
-	}
-	wait.For(t, "n3 has left the status", func() bool {
-		return shownBy(w.Service("web", "shop")) == "192.0.2.11 and 192.0.2.12"
-	})
+		if err := c.Start(ctx); err != nil {
+			t.Fatal(err)
+		}
+		running.Go(func() { c.StandBy(ctx, func() bool { return false }) })
+		for _, witness := range []string{"n1", "n2"} {
+			w.EditSpeaker(witness, func(s *v1beta1.Speaker) {
+				s.Status.Gossip.Majority, s.Status.Unreachable = true, []v1beta1.UnreachableNode{{Node: "n3"}}
+			})
+		}
+		wait.For(t, "n3 has left the status", func() bool {
+			return shownBy(w.Service("web", "shop")) == "192.0.2.11 and 192.0.2.12"
+		})
 
-	w.start("")
-	w.hasEvent("shop", corev1.EventTypeNormal, eventAddressReleased, "192.0.2.13 is removed")
-	w.shows("shop", onBothNodes)
+		w.start("")
+		w.hasEvent("shop", corev1.EventTypeNormal, eventAddressReleased, "192.0.2.13 is removed")
+		w.shows("shop", onBothNodes)
+	})
 }
 
 func TestEgressWithAddressesOfNodesIsReported(t *testing.T) {
-	w := withNodePool(t)
-	w.start("")
-	w.service("shop", onPort(80), func(svc *corev1.Service) {
-		svc.Annotations = map[string]string{service.AnnotationEgress: "Preferred"}
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.start("")
+		w.service("shop", onPort(80), func(svc *corev1.Service) {
+			svc.Annotations = map[string]string{service.AnnotationEgress: "Preferred"}
+		})
+		conditions := func() []metav1.Condition { return w.Service("web", "shop").Status.Conditions }
+		w.hasCondition("shop", conditions, service.ConditionEgress, metav1.ConditionFalse, service.ReasonEgressIncomplete)
 	})
-	conditions := func() []metav1.Condition { return w.Service("web", "shop").Status.Conditions }
-	w.hasCondition("shop", conditions, service.ConditionEgress, metav1.ConditionFalse, service.ReasonEgressIncomplete)
 }

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
 )
@@ -55,8 +56,7 @@ func (w *world) patchStatus(name, manager, patch string) {
 // afterEach runs a test for each predecessor. Herald has a pool with 192.0.2.100, and the Service shop has an address of the predecessor.
 func afterEach(t *testing.T, address string, test func(*testing.T, *world)) {
 	for _, p := range predecessors {
-		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, p.name, func(t *testing.T) {
 			w := newWorld(t)
 			w.pool("lan", "192.0.2.100/31")
 			w.leftBy("shop", p.manager, address, p.leaves)

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 )
@@ -28,66 +29,70 @@ func (w *world) reports(node string, subnets ...string) {
 }
 
 func TestServicesFollowThePrefixOfTheNodes(t *testing.T) {
-	w := newWorld(t)
-	w.node("n1")
-	w.node("n2")
-	w.reports("n1")
-	w.pool("home", "::1:0/112", "192.0.2.100-192.0.2.199")
-	stop := w.start("")
-	w.service("any", wants(corev1.IPFamilyPolicyPreferDualStack, v4, v6))
-	w.shows("any", "192.0.2.100 @home True:AddressPartlyAssigned")
-	w.service("fixed", wants(corev1.IPFamilyPolicySingleStack, v6), func(svc *corev1.Service) { svc.Spec.LoadBalancerIP = "::1:10" })
-	w.shows("fixed", "False:PrefixUnknown")
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.node("n1")
+		w.node("n2")
+		w.reports("n1")
+		w.pool("home", "::1:0/112", "192.0.2.100-192.0.2.199")
+		stop := w.start("")
+		w.service("any", wants(corev1.IPFamilyPolicyPreferDualStack, v4, v6))
+		w.shows("any", "192.0.2.100 @home True:AddressPartlyAssigned")
+		w.service("fixed", wants(corev1.IPFamilyPolicySingleStack, v6), func(svc *corev1.Service) { svc.Spec.LoadBalancerIP = "::1:10" })
+		w.shows("fixed", "False:PrefixUnknown")
 
-	w.reports("n1", "2001:db8:1::/64")
-	w.reports("n2", "2001:db8:1::/64")
-	w.shows("any", "192.0.2.100 2001:db8:1::1:0 @home True:AddressAssigned")
-	w.shows("fixed", "2001:db8:1::1:10 @home True:AddressAssigned")
+		w.reports("n1", "2001:db8:1::/64")
+		w.reports("n2", "2001:db8:1::/64")
+		w.shows("any", "192.0.2.100 2001:db8:1::1:0 @home True:AddressAssigned")
+		w.shows("fixed", "2001:db8:1::1:10 @home True:AddressAssigned")
 
-	w.reports("n1", "2001:db8:1::/64-", "2001:db8:2::/64")
-	w.reports("n2", "2001:db8:1::/64-", "2001:db8:2::/64")
-	w.shows("fixed", "2001:db8:2::1:10 2001:db8:1::1:10 @home True:AddressAssigned")
-	w.shows("any", "192.0.2.100 2001:db8:2::1:0 2001:db8:1::1:0 @home True:AddressAssigned")
-	w.hasCounts("home", "100 1 99 0", "65536 4 65534 2")
-	w.service("changed", wants(corev1.IPFamilyPolicyPreferDualStack, v4, v6), holding("home", "192.0.2.101", "2001:db8:2::1:20", "2001:db8:1::1:20"))
-	w.shows("changed", "192.0.2.101 2001:db8:2::1:20 2001:db8:1::1:20 @home True:AddressAssigned")
-	w.EditService("web", "changed", wants(corev1.IPFamilyPolicySingleStack, v4))
-	w.shows("changed", "192.0.2.101 @home True:AddressAssigned")
-	w.Delete("services", "web", "changed")
-	wait.For(t, "the pool names its prefix", func() bool {
-		for _, c := range w.poolConditions("home")() {
-			if c.Type == conditionAvailable {
-				return strings.Contains(c.Message, "the prefix of its host parts is 2001:db8:2::/64, and 2 addresses with an earlier prefix stay")
+		w.reports("n1", "2001:db8:1::/64-", "2001:db8:2::/64")
+		w.reports("n2", "2001:db8:1::/64-", "2001:db8:2::/64")
+		w.shows("fixed", "2001:db8:2::1:10 2001:db8:1::1:10 @home True:AddressAssigned")
+		w.shows("any", "192.0.2.100 2001:db8:2::1:0 2001:db8:1::1:0 @home True:AddressAssigned")
+		w.hasCounts("home", "100 1 99 0", "65536 4 65534 2")
+		w.service("changed", wants(corev1.IPFamilyPolicyPreferDualStack, v4, v6), holding("home", "192.0.2.101", "2001:db8:2::1:20", "2001:db8:1::1:20"))
+		w.shows("changed", "192.0.2.101 2001:db8:2::1:20 2001:db8:1::1:20 @home True:AddressAssigned")
+		w.EditService("web", "changed", wants(corev1.IPFamilyPolicySingleStack, v4))
+		w.shows("changed", "192.0.2.101 @home True:AddressAssigned")
+		w.Delete("services", "web", "changed")
+		wait.For(t, "the pool names its prefix", func() bool {
+			for _, c := range w.poolConditions("home")() {
+				if c.Type == conditionAvailable {
+					return strings.Contains(c.Message, "the prefix of its host parts is 2001:db8:2::/64, and 2 addresses with an earlier prefix stay")
+				}
 			}
-		}
-		return false
+			return false
+		})
+
+		stop() // the next controller keeps both
+		w.start("")
+		w.service("later", wants(corev1.IPFamilyPolicySingleStack, v6))
+		w.shows("later", "2001:db8:2::1:1 @home True:AddressAssigned")
+		w.shows("fixed", "2001:db8:2::1:10 2001:db8:1::1:10 @home True:AddressAssigned")
+
+		w.reports("n1", "2001:db8:2::/64")
+		w.reports("n2", "2001:db8:2::/64")
+		w.shows("fixed", "2001:db8:2::1:10 @home True:AddressAssigned")
+		w.shows("any", "192.0.2.100 2001:db8:2::1:0 @home True:AddressAssigned")
+		w.hasCounts("home", "100 1 99 0", "65536 3 65533 0")
 	})
-
-	stop() // the next controller keeps both
-	w.start("")
-	w.service("later", wants(corev1.IPFamilyPolicySingleStack, v6))
-	w.shows("later", "2001:db8:2::1:1 @home True:AddressAssigned")
-	w.shows("fixed", "2001:db8:2::1:10 2001:db8:1::1:10 @home True:AddressAssigned")
-
-	w.reports("n1", "2001:db8:2::/64")
-	w.reports("n2", "2001:db8:2::/64")
-	w.shows("fixed", "2001:db8:2::1:10 @home True:AddressAssigned")
-	w.shows("any", "192.0.2.100 2001:db8:2::1:0 @home True:AddressAssigned")
-	w.hasCounts("home", "100 1 99 0", "65536 3 65533 0")
 }
 
 // With a ConfigMap, speakers report nothing, so the Nodes' addresses decide.
 func TestServicesFollowTheNodesAddressesWithAConfigMap(t *testing.T) {
-	w := newConfigMapWorld(t)
-	node := &corev1.Node{}
-	node.Name, node.Status.Addresses = "n1", []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "2001:db8:1::11"}}
-	w.Create("nodes", node)
-	w.configure(`{apiVersion: heraldlb.io/v1beta1, kind: IPAddressPool, metadata: {name: home}, spec: {addresses: ["::1:0/112"]}}`)
-	w.start("")
-	w.service("web", wants(corev1.IPFamilyPolicySingleStack, v6))
-	w.shows("web", "2001:db8:1::1:0 @home True:AddressAssigned")
-	w.EditNode("n1", func(n *corev1.Node) { n.Status.Addresses[0].Address = "2001:db8:2::11" })
-	w.shows("web", "2001:db8:2::1:0 @home True:AddressAssigned")
+	virtual.Test(t, func(t *testing.T) {
+		w := newConfigMapWorld(t)
+		node := &corev1.Node{}
+		node.Name, node.Status.Addresses = "n1", []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "2001:db8:1::11"}}
+		w.Create("nodes", node)
+		w.configure(`{apiVersion: heraldlb.io/v1beta1, kind: IPAddressPool, metadata: {name: home}, spec: {addresses: ["::1:0/112"]}}`)
+		w.start("")
+		w.service("web", wants(corev1.IPFamilyPolicySingleStack, v6))
+		w.shows("web", "2001:db8:1::1:0 @home True:AddressAssigned")
+		w.EditNode("n1", func(n *corev1.Node) { n.Status.Addresses[0].Address = "2001:db8:2::11" })
+		w.shows("web", "2001:db8:2::1:0 @home True:AddressAssigned")
+	})
 }
 
 func TestPredictionsHaveThePrefixOfTheNodes(t *testing.T) {
@@ -120,35 +125,39 @@ func TestPredictionsHaveThePrefixOfTheNodes(t *testing.T) {
 
 // A Service that waits for an address of a full pool does not get one that another Service needs with the new prefix.
 func TestChangeOfThePrefixTakesNoAddress(t *testing.T) {
-	w := newWorld(t)
-	w.node("n1")
-	w.reports("n1", "2001:db8:1::/64")
-	w.pool("home", "::1:0/127")
-	w.start("")
-	for _, name := range []string{"a", "b", "waiting"} {
-		w.service(name, wants(corev1.IPFamilyPolicySingleStack, v6))
-		w.shows(name, map[string]string{"a": "2001:db8:1::1:0 @home True:AddressAssigned", "b": "2001:db8:1::1:1 @home True:AddressAssigned", "waiting": "False:PoolExhausted"}[name])
-	}
-	w.reports("n1", "2001:db8:2::/64")
-	w.shows("a", "2001:db8:2::1:0 @home True:AddressAssigned")
-	w.shows("b", "2001:db8:2::1:1 @home True:AddressAssigned")
-	if got := w.shown("waiting"); got != "False:PoolExhausted" {
-		t.Errorf("the third Service shows %q", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.node("n1")
+		w.reports("n1", "2001:db8:1::/64")
+		w.pool("home", "::1:0/127")
+		w.start("")
+		for _, name := range []string{"a", "b", "waiting"} {
+			w.service(name, wants(corev1.IPFamilyPolicySingleStack, v6))
+			w.shows(name, map[string]string{"a": "2001:db8:1::1:0 @home True:AddressAssigned", "b": "2001:db8:1::1:1 @home True:AddressAssigned", "waiting": "False:PoolExhausted"}[name])
+		}
+		w.reports("n1", "2001:db8:2::/64")
+		w.shows("a", "2001:db8:2::1:0 @home True:AddressAssigned")
+		w.shows("b", "2001:db8:2::1:1 @home True:AddressAssigned")
+		if got := w.shown("waiting"); got != "False:PoolExhausted" {
+			t.Errorf("the third Service shows %q", got)
+		}
+	})
 }
 
 func TestNodeThatIsOffDoesNotHoldThePrefix(t *testing.T) {
-	w := newWorld(t)
-	w.node("n1")
-	w.node("off")
-	w.reports("n1", "2001:db8:1::/64")
-	w.reports("off", "2001:db8:1::/64")
-	w.pool("home", "::1:0/112")
-	w.start("")
-	w.service("web", wants(corev1.IPFamilyPolicySingleStack, v6))
-	w.shows("web", "2001:db8:1::1:0 @home True:AddressAssigned")
-	w.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Gossip.Missing = []string{"off"} })
-	w.EditNode("off", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionUnknown })
-	w.reports("n1", "2001:db8:2::/64")
-	w.shows("web", "2001:db8:2::1:0 @home True:AddressAssigned")
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.node("n1")
+		w.node("off")
+		w.reports("n1", "2001:db8:1::/64")
+		w.reports("off", "2001:db8:1::/64")
+		w.pool("home", "::1:0/112")
+		w.start("")
+		w.service("web", wants(corev1.IPFamilyPolicySingleStack, v6))
+		w.shows("web", "2001:db8:1::1:0 @home True:AddressAssigned")
+		w.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Gossip.Missing = []string{"off"} })
+		w.EditNode("off", func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionUnknown })
+		w.reports("n1", "2001:db8:2::/64")
+		w.shows("web", "2001:db8:2::1:0 @home True:AddressAssigned")
+	})
 }

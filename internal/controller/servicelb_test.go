@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
 )
@@ -39,63 +40,71 @@ const nodesAddresses = "192.0.2.11(not VIP) 192.0.2.12(not VIP)"
 
 // Nobody else ends what ServiceLB leaves: addresses in the status, and a finalizer that blocks the deletion.
 func TestServicesOfServiceLBAreTakenOverWhenItIsDisabled(t *testing.T) {
-	w := newWorld(t)
-	w.k3sServer("n1", `["server"]`)
-	w.k3sServer("n2", `["server","--servicelb-namespace","lb"]`)
-	w.servedByServiceLB("shop")
-	w.pool("lan", "192.0.2.100/31")
-	w.start("")
-	w.shows("shop", nodesAddresses+" False:ServedByOther")
-	w.hasEvent("shop", corev1.EventTypeWarning, eventAllocationFailed, "--disable=servicelb")
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.k3sServer("n1", `["server"]`)
+		w.k3sServer("n2", `["server","--servicelb-namespace","lb"]`)
+		w.servedByServiceLB("shop")
+		w.pool("lan", "192.0.2.100/31")
+		w.start("")
+		w.shows("shop", nodesAddresses+" False:ServedByOther")
+		w.hasEvent("shop", corev1.EventTypeWarning, eventAllocationFailed, "--disable=servicelb")
 
-	w.k3sServer("n1", `["server","--disable","traefik,servicelb"]`)
-	w.service("first") // the other server can still run ServiceLB
-	w.shows("first", "192.0.2.100 @lan True:AddressAssigned")
-	w.shows("shop", nodesAddresses+" False:ServedByOther")
+		w.k3sServer("n1", `["server","--disable","traefik,servicelb"]`)
+		w.service("first") // the other server can still run ServiceLB
+		w.shows("first", "192.0.2.100 @lan True:AddressAssigned")
+		w.shows("shop", nodesAddresses+" False:ServedByOther")
 
-	w.k3sServer("n2", `["server","--disable","servicelb"]`)
-	w.shows("shop", "192.0.2.101 @lan True:AddressAssigned")
-	w.hasEvent("shop", corev1.EventTypeNormal, eventAddressReleased, "192.0.2.11 is replaced by 192.0.2.101")
+		w.k3sServer("n2", `["server","--disable","servicelb"]`)
+		w.shows("shop", "192.0.2.101 @lan True:AddressAssigned")
+		w.hasEvent("shop", corev1.EventTypeNormal, eventAddressReleased, "192.0.2.11 is replaced by 192.0.2.101")
 
-	w.Delete("services", "web", "shop")
-	wait.For(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
+		w.Delete("services", "web", "shop")
+		wait.For(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
+	})
 }
 
 // Until then, kube-proxy serves them at the nodes' addresses.
 func TestServicesOfServiceLBKeepTheirAddressesUntilAPoolHasOne(t *testing.T) {
-	w := newWorld(t)
-	w.k3sServer("n1", `["server","--disable","servicelb"]`)
-	w.servedByServiceLB("shop")
-	w.start("")
-	w.shows("shop", nodesAddresses+" False:NoPools")
-	w.pool("lan", "192.0.2.100/32")
-	w.shows("shop", "192.0.2.100 @lan True:AddressAssigned")
-	w.servedByServiceLB("next")
-	w.shows("next", nodesAddresses+" False:PoolExhausted")
-	w.Delete("services", "web", "next")
-	wait.For(t, "the Service is gone", func() bool { return w.Service("web", "next") == nil })
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.k3sServer("n1", `["server","--disable","servicelb"]`)
+		w.servedByServiceLB("shop")
+		w.start("")
+		w.shows("shop", nodesAddresses+" False:NoPools")
+		w.pool("lan", "192.0.2.100/32")
+		w.shows("shop", "192.0.2.100 @lan True:AddressAssigned")
+		w.servedByServiceLB("next")
+		w.shows("next", nodesAddresses+" False:PoolExhausted")
+		w.Delete("services", "web", "next")
+		wait.For(t, "the Service is gone", func() bool { return w.Service("web", "next") == nil })
+	})
 }
 
 func TestServiceThatServiceLBLeftUndeletedIsDeleted(t *testing.T) {
-	w := newWorld(t)
-	w.k3sServer("n1", `["server","--disable","servicelb"]`)
-	w.servedByServiceLB("shop")
-	w.Delete("services", "web", "shop")
-	w.start("")
-	wait.For(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.k3sServer("n1", `["server","--disable","servicelb"]`)
+		w.servedByServiceLB("shop")
+		w.Delete("services", "web", "shop")
+		w.start("")
+		wait.For(t, "the Service is gone", func() bool { return w.Service("web", "shop") == nil })
+	})
 }
 
 // While ServiceLB runs, its finalizer is its own.
 func TestFinalizerOfAnotherLoadBalancerStays(t *testing.T) {
-	w := newWorld(t)
-	w.k3sServer("n1", `["server"]`)
-	w.servedByServiceLB("shop")
-	w.pool("lan", "192.0.2.100/31")
-	w.start("")
-	w.shows("shop", nodesAddresses+" False:ServedByOther")
-	w.Delete("services", "web", "shop")
-	w.shows("shop", nodesAddresses) // Herald has removed its condition
-	if svc := w.Service("web", "shop"); len(svc.Finalizers) != 1 {
-		t.Errorf("the finalizers are %v", svc.Finalizers)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.k3sServer("n1", `["server"]`)
+		w.servedByServiceLB("shop")
+		w.pool("lan", "192.0.2.100/31")
+		w.start("")
+		w.shows("shop", nodesAddresses+" False:ServedByOther")
+		w.Delete("services", "web", "shop")
+		w.shows("shop", nodesAddresses) // Herald has removed its condition
+		if svc := w.Service("web", "shop"); len(svc.Finalizers) != 1 {
+			t.Errorf("the finalizers are %v", svc.Finalizers)
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
@@ -27,23 +28,25 @@ func taken(address string) reports.Announcement {
 }
 
 func TestServiceGetsAnotherAddressWhenAHostHadItsFirstOne(t *testing.T) {
-	w := newWorld(t)
-	w.pool("lan", "192.0.2.1-192.0.2.2")
-	w.node("n1")
-	w.start("")
-	w.service("shop")
-	w.shows("shop", "192.0.2.1 @lan True:AddressAssigned")
-	w.announces("n1", byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 1)) // the speaker's probes have no answer yet
-	w.says("during the probes", "shop", "True Announced 192.0.2.1 is announced by L2 from node n1")
-	w.announces("n1", taken("192.0.2.1"))
-	w.shows("shop", "192.0.2.2 @lan True:AddressAssigned")
-	w.hasEvent("shop", corev1.EventTypeWarning, eventAddressConflict, "192.0.2.1 is used by a host outside the cluster")
-	w.service("next")
-	w.shows("next", "False:PoolExhausted") // it does not get that address either
-	named := func() bool { return slices.Equal(w.Pool("lan").Status.UsedByHosts, []string{"192.0.2.1"}) }
-	wait.For(t, "the pool names the host, which heraldctl status reports", named)
-	w.EditPool("lan", func(p *v1beta1.IPAddressPool) { p.Spec.Exclude = []string{"192.0.2.1"} }) // as heraldctl status says
-	wait.For(t, "the pool no longer names it", func() bool { return !named() })
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.pool("lan", "192.0.2.1-192.0.2.2")
+		w.node("n1")
+		w.start("")
+		w.service("shop")
+		w.shows("shop", "192.0.2.1 @lan True:AddressAssigned")
+		w.announces("n1", byL2("n1", "192.0.2.1", v1beta1.RoleOwner, 1)) // the speaker's probes have no answer yet
+		w.says("during the probes", "shop", "True Announced 192.0.2.1 is announced by L2 from node n1")
+		w.announces("n1", taken("192.0.2.1"))
+		w.shows("shop", "192.0.2.2 @lan True:AddressAssigned")
+		w.hasEvent("shop", corev1.EventTypeWarning, eventAddressConflict, "192.0.2.1 is used by a host outside the cluster")
+		w.service("next")
+		w.shows("next", "False:PoolExhausted") // it does not get that address either
+		named := func() bool { return slices.Equal(w.Pool("lan").Status.UsedByHosts, []string{"192.0.2.1"}) }
+		wait.For(t, "the pool names the host, which heraldctl status reports", named)
+		w.EditPool("lan", func(p *v1beta1.IPAddressPool) { p.Spec.Exclude = []string{"192.0.2.1"} }) // as heraldctl status says
+		wait.For(t, "the pool no longer names it", func() bool { return !named() })
+	})
 }
 
 func TestPoolListsHostsThatItsConditionHasNoRoomFor(t *testing.T) {
@@ -76,7 +79,7 @@ func TestAddressOfAnotherHostStaysIfItIsKnownOrRequested(t *testing.T) {
 		},
 		"there is no other": func(w *world) { w.service("other"); w.shows("other", "192.0.2.2 @lan True:AddressAssigned") },
 	} {
-		t.Run(name, func(t *testing.T) {
+		virtual.Run(t, name, func(t *testing.T) {
 			w := newWorld(t)
 			w.pool("lan", "192.0.2.1-192.0.2.2")
 			w.node("n1")
@@ -106,34 +109,38 @@ func TestAddressOfAnotherHostStaysIfItIsKnownOrRequested(t *testing.T) {
 
 // kubectl describe shows no conditions of Services.
 func TestEventSaysWhyNoNodeHasAnnouncedTheService(t *testing.T) {
-	w := newWorld(t)
-	w.pool("lan", "192.0.2.1-192.0.2.2")
-	w.node("n1")
-	w.start("")
-	w.service("shop")
-	w.shows("shop", "192.0.2.1 @lan True:AddressAssigned")
-	a := byL2("n1", "192.0.2.1", v1beta1.RoleNone, 1)
-	a.Reason, a.Message = v1beta1.ReasonNoAdvertisement, "no advertisement selects pool lan"
-	w.announces("n1", a)
-	w.hasEvent("shop", corev1.EventTypeWarning, eventNotAnnounced, "192.0.2.1 is not announced for this Service: no advertisement selects pool lan")
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.pool("lan", "192.0.2.1-192.0.2.2")
+		w.node("n1")
+		w.start("")
+		w.service("shop")
+		w.shows("shop", "192.0.2.1 @lan True:AddressAssigned")
+		a := byL2("n1", "192.0.2.1", v1beta1.RoleNone, 1)
+		a.Reason, a.Message = v1beta1.ReasonNoAdvertisement, "no advertisement selects pool lan"
+		w.announces("n1", a)
+		w.hasEvent("shop", corev1.EventTypeWarning, eventNotAnnounced, "192.0.2.1 is not announced for this Service: no advertisement selects pool lan")
+	})
 }
 
 // The team notices why an address is not from its own range.
 func TestEventSaysWhyTheTeamsPoolWasNotUsed(t *testing.T) {
-	quota := int32(1)
-	for why, spec := range map[string]v1beta1.IPAddressPoolSpec{
-		"all 1 IPv4 addresses are in use":                {Addresses: []string{"198.51.100.1"}},
-		"namespace web has used its namespaceQuota of 1": {Addresses: []string{"198.51.100.1-198.51.100.9"}, NamespaceQuota: &quota},
-	} {
-		w := newWorld(t)
-		w.pool("shared", "192.0.2.1-192.0.2.9")
-		spec.ServiceAllocation = &v1beta1.ServiceAllocation{Namespaces: []string{"web"}}
-		w.Create("ipaddresspools", &v1beta1.IPAddressPool{ObjectMeta: metav1.ObjectMeta{Name: "team"}, Spec: spec})
-		w.start("")
-		w.service("first")
-		w.shows("first", "198.51.100.1 @team True:AddressAssigned")
-		w.service("second")
-		w.shows("second", "192.0.2.1 @shared True:AddressAssigned")
-		w.hasEvent("second", corev1.EventTypeNormal, eventAddressAssigned, "because others have none for it: pool team: "+why)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		quota := int32(1)
+		for why, spec := range map[string]v1beta1.IPAddressPoolSpec{
+			"all 1 IPv4 addresses are in use":                {Addresses: []string{"198.51.100.1"}},
+			"namespace web has used its namespaceQuota of 1": {Addresses: []string{"198.51.100.1-198.51.100.9"}, NamespaceQuota: &quota},
+		} {
+			w := newWorld(t)
+			w.pool("shared", "192.0.2.1-192.0.2.9")
+			spec.ServiceAllocation = &v1beta1.ServiceAllocation{Namespaces: []string{"web"}}
+			w.Create("ipaddresspools", &v1beta1.IPAddressPool{ObjectMeta: metav1.ObjectMeta{Name: "team"}, Spec: spec})
+			w.start("")
+			w.service("first")
+			w.shows("first", "198.51.100.1 @team True:AddressAssigned")
+			w.service("second")
+			w.shows("second", "192.0.2.1 @shared True:AddressAssigned")
+			w.hasEvent("second", corev1.EventTypeNormal, eventAddressAssigned, "because others have none for it: pool team: "+why)
+		}
+	})
 }

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube"
@@ -65,97 +66,103 @@ func source(t *testing.T, api *kubetest.API, kind string) kube.ConfigSource {
 }
 
 func TestBothSourcesReadTheSameConfiguration(t *testing.T) {
-	api := kubetest.New(t)
-	documents := samples(t)
-	r, problems := config.Parse("samples", documents)
-	if len(problems) > 0 {
-		t.Fatal(problems)
-	}
-	for _, o := range r.Pools {
-		api.Create(kube.ResourceIPAddressPools, o)
-	}
-	for _, o := range r.L2Advertisements {
-		api.Create(kube.ResourceL2Advertisements, o)
-	}
-	for _, o := range r.BGPAdvertisements {
-		api.Create(kube.ResourceBGPAdvertisements, o)
-	}
-	for _, o := range r.BGPPeers {
-		api.Create(kube.ResourceBGPPeers, o)
-	}
-	for _, o := range r.BFDProfiles {
-		api.Create(kube.ResourceBFDProfiles, o)
-	}
-	for _, o := range r.Communities {
-		api.Create(kube.ResourceCommunities, o)
-	}
-	api.Create("configmaps", configMap(configKey.Name, documents))
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		documents := samples(t)
+		r, problems := config.Parse("samples", documents)
+		if len(problems) > 0 {
+			t.Fatal(problems)
+		}
+		for _, o := range r.Pools {
+			api.Create(kube.ResourceIPAddressPools, o)
+		}
+		for _, o := range r.L2Advertisements {
+			api.Create(kube.ResourceL2Advertisements, o)
+		}
+		for _, o := range r.BGPAdvertisements {
+			api.Create(kube.ResourceBGPAdvertisements, o)
+		}
+		for _, o := range r.BGPPeers {
+			api.Create(kube.ResourceBGPPeers, o)
+		}
+		for _, o := range r.BFDProfiles {
+			api.Create(kube.ResourceBFDProfiles, o)
+		}
+		for _, o := range r.Communities {
+			api.Create(kube.ResourceCommunities, o)
+		}
+		api.Create("configmaps", configMap(configKey.Name, documents))
 
-	want, _ := config.New(r)
-	for _, kind := range []string{kube.ConfigFromCRD, kube.ConfigFromConfigMap} {
-		s := source(t, api, kind)
-		if err := s.Ready(); err != nil {
-			t.Fatal(err)
+		want, _ := config.New(r)
+		for _, kind := range []string{kube.ConfigFromCRD, kube.ConfigFromConfigMap} {
+			s := source(t, api, kind)
+			if err := s.Ready(); err != nil {
+				t.Fatal(err)
+			}
+			got, problems := config.New(s.Resources())
+			for i := range got.BGPPeers {
+				got.BGPPeers[i].UID = "" // which documents do not have
+			}
+			if len(problems) > 0 || !reflect.DeepEqual(got, want) {
+				t.Errorf("%s: problems %v\n%+v\nwant\n%+v", kind, problems, got, want)
+			}
 		}
-		got, problems := config.New(s.Resources())
-		for i := range got.BGPPeers {
-			got.BGPPeers[i].UID = "" // which documents do not have
-		}
-		if len(problems) > 0 || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: problems %v\n%+v\nwant\n%+v", kind, problems, got, want)
-		}
-	}
+	})
 }
 
 func TestSourceReportsChangesUntilStopped(t *testing.T) {
-	api := kubetest.New(t)
-	documents := samples(t)
-	r, _ := config.Parse("samples", documents)
-	for kind, change := range map[string]func(){
-		kube.ConfigFromCRD:       func() { api.Create(kube.ResourceCommunities, r.Communities[0]) },
-		kube.ConfigFromConfigMap: func() { api.Create("configmaps", configMap(configKey.Name, documents)) },
-	} {
-		s := source(t, api, kind)
-		notified, stopped := make(chan struct{}, 100), make(chan struct{}, 100)
-		if _, err := s.OnChange(func() { notified <- struct{}{} }); err != nil {
-			t.Fatal(err)
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		documents := samples(t)
+		r, _ := config.Parse("samples", documents)
+		for kind, change := range map[string]func(){
+			kube.ConfigFromCRD:       func() { api.Create(kube.ResourceCommunities, r.Communities[0]) },
+			kube.ConfigFromConfigMap: func() { api.Create("configmaps", configMap(configKey.Name, documents)) },
+		} {
+			s := source(t, api, kind)
+			notified, stopped := make(chan struct{}, 100), make(chan struct{}, 100)
+			if _, err := s.OnChange(func() { notified <- struct{}{} }); err != nil {
+				t.Fatal(err)
+			}
+			stop, err := s.OnChange(func() { stopped <- struct{}{} })
+			if err != nil {
+				t.Fatal(err)
+			}
+			stop()
+			change()
+			<-notified
+			if len(s.Resources().Communities) != 1 {
+				t.Errorf("%s: notified before the change: %+v", kind, s.Resources())
+			}
+			if len(stopped) > 0 {
+				t.Errorf("%s: notified after stop", kind)
+			}
 		}
-		stop, err := s.OnChange(func() { stopped <- struct{}{} })
-		if err != nil {
-			t.Fatal(err)
-		}
-		stop()
-		change()
-		<-notified
-		if len(s.Resources().Communities) != 1 {
-			t.Errorf("%s: notified before the change: %+v", kind, s.Resources())
-		}
-		if len(stopped) > 0 {
-			t.Errorf("%s: notified after stop", kind)
-		}
-	}
+	})
 }
 
 func TestAwaitConfigWaitsForConfiguration(t *testing.T) {
-	api := kubetest.New(t)
-	s := source(t, api, kube.ConfigFromConfigMap)
-	if err := s.Ready(); err == nil || !strings.Contains(err.Error(), "ConfigMap herald-system/herald-config not found") {
-		t.Errorf("ready: %v", err)
-	}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := kube.AwaitConfig(ended, s); err == nil {
-		t.Error("known without a ConfigMap")
-	}
-	known := make(chan error, 1)
-	go func() { known <- kube.AwaitConfig(t.Context(), s) }()
-	api.Create("configmaps", configMap(configKey.Name, nil))
-	if err := <-known; err != nil {
-		t.Error(err)
-	}
-	if r := s.Resources(); !reflect.DeepEqual(r, config.Resources{}) {
-		t.Errorf("an empty ConfigMap gives %+v", r)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		s := source(t, api, kube.ConfigFromConfigMap)
+		if err := s.Ready(); err == nil || !strings.Contains(err.Error(), "ConfigMap herald-system/herald-config not found") {
+			t.Errorf("ready: %v", err)
+		}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := kube.AwaitConfig(ended, s); err == nil {
+			t.Error("known without a ConfigMap")
+		}
+		known := make(chan error, 1)
+		go func() { known <- kube.AwaitConfig(t.Context(), s) }()
+		api.Create("configmaps", configMap(configKey.Name, nil))
+		if err := <-known; err != nil {
+			t.Error(err)
+		}
+		if r := s.Resources(); !reflect.DeepEqual(r, config.Resources{}) {
+			t.Errorf("an empty ConfigMap gives %+v", r)
+		}
+	})
 }
 
 func TestNewProcessUsesAcceptedDocumentsIfNewestAreInvalid(t *testing.T) {
@@ -164,7 +171,7 @@ func TestNewProcessUsesAcceptedDocumentsIfNewestAreInvalid(t *testing.T) {
 		"binary":  {ObjectMeta: configMap(configKey.Name, nil).ObjectMeta, BinaryData: map[string][]byte{"a": {0}}},
 		"missing": nil,
 	} {
-		t.Run(what, func(t *testing.T) {
+		virtual.Run(t, what, func(t *testing.T) {
 			api := kubetest.New(t)
 			api.Create("configmaps", configMap(configKey.Name+"-accepted", samples(t)))
 			if live != nil {
@@ -190,32 +197,36 @@ func TestNewProcessUsesAcceptedDocumentsIfNewestAreInvalid(t *testing.T) {
 
 // A speaker learns from the controller's ConfigMap which pools are in use, and keeps announcing their addresses.
 func TestDocumentsWithoutPoolInUseAreRejected(t *testing.T) {
-	api := kubetest.New(t)
-	kept := configMap(configKey.Name+"-accepted", samples(t))
-	kept.Annotations = map[string]string{kube.AnnotationPoolsInUse: "lan,web"}
-	api.Create("configmaps", kept)
-	api.Create("configmaps", configMap(configKey.Name, nil))
-	s := source(t, api, kube.ConfigFromConfigMap).(*kube.ConfigMapSource)
-	state := s.State()
-	if len(state.Problems) != 2 || state.Problems[0].Reason != config.ReasonPoolInUse || len(s.Resources().L2Advertisements) == 0 {
-		t.Errorf("problems %v, resources %+v", state.Problems, s.Resources())
-	}
-	api.EditConfigMap(configKey.Namespace, kept.Name, func(cm *corev1.ConfigMap) { cm.Annotations[kube.AnnotationPoolsInUse] = "" })
-	wait.For(t, "the empty ConfigMap is accepted when no pool is in use", func() bool {
-		return len(s.State().Problems) == 0 && len(s.Resources().Pools) == 0
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		kept := configMap(configKey.Name+"-accepted", samples(t))
+		kept.Annotations = map[string]string{kube.AnnotationPoolsInUse: "lan,web"}
+		api.Create("configmaps", kept)
+		api.Create("configmaps", configMap(configKey.Name, nil))
+		s := source(t, api, kube.ConfigFromConfigMap).(*kube.ConfigMapSource)
+		state := s.State()
+		if len(state.Problems) != 2 || state.Problems[0].Reason != config.ReasonPoolInUse || len(s.Resources().L2Advertisements) == 0 {
+			t.Errorf("problems %v, resources %+v", state.Problems, s.Resources())
+		}
+		api.EditConfigMap(configKey.Namespace, kept.Name, func(cm *corev1.ConfigMap) { cm.Annotations[kube.AnnotationPoolsInUse] = "" })
+		wait.For(t, "the empty ConfigMap is accepted when no pool is in use", func() bool {
+			return len(s.State().Problems) == 0 && len(s.Resources().Pools) == 0
+		})
 	})
 }
 
 func TestUnknownKindOfSourceIsRejected(t *testing.T) {
-	api := kubetest.New(t)
-	for _, c := range []struct {
-		kind string
-		key  types.NamespacedName
-		want string
-	}{{"file", configKey, "--config-source=file"}, {kube.ConfigFromConfigMap, types.NamespacedName{}, "--config-map"}} {
-		_, err := api.Client().ConfigSource(c.kind, c.key, log.NewNopLogger(), prometheus.NewRegistry())
-		if !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("%s: %v", c.kind, err)
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		for _, c := range []struct {
+			kind string
+			key  types.NamespacedName
+			want string
+		}{{"file", configKey, "--config-source=file"}, {kube.ConfigFromConfigMap, types.NamespacedName{}, "--config-map"}} {
+			_, err := api.Client().ConfigSource(c.kind, c.key, log.NewNopLogger(), prometheus.NewRegistry())
+			if !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%s: %v", c.kind, err)
+			}
 		}
-	}
+	})
 }

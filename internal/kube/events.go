@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"heraldlb.io/herald/internal/idle"
@@ -57,6 +58,7 @@ type Events struct {
 	logger     log.Logger
 	queue      chan *eventsv1.Event
 	total      *prometheus.CounterVec
+	recorded   atomic.Int64 // makes names differ if the clock has not advanced
 }
 
 // NewEvents returns a writer whose events have this controller as their source. Run writes them.
@@ -91,7 +93,7 @@ func (e *Events) Record(ev Event) {
 	out := &eventsv1.Event{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: namespace,
-			Name:      eventName(ev.Regarding.Name, now),
+			Name:      eventName(ev.Regarding.Name, now.UnixNano()+e.recorded.Add(1)),
 		},
 		EventTime:           metav1.NewMicroTime(now),
 		ReportingController: e.controller,
@@ -109,9 +111,9 @@ func (e *Events) Record(ev Event) {
 	}
 }
 
-// eventName returns the name of an event: as much of its object's name as fits, and the time.
-func eventName(object string, now time.Time) string {
-	suffix := fmt.Sprintf(".%x", now.UnixNano())
+// eventName returns the name of an event: as much of its object's name as fits, and a number.
+func eventName(object string, number int64) string {
+	suffix := fmt.Sprintf(".%x", number)
 	object = object[:min(len(object), validation.DNS1123SubdomainMaxLength-len(suffix))]
 	return strings.TrimRight(object, ".-") + suffix // a label must end with a letter or a digit
 }

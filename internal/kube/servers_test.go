@@ -25,7 +25,7 @@ func TestAPIServerIsReachedWithoutKubeProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kubetest.New(t).Serve(server)
+	kubetest.OnSocket(t).Serve(server)
 	c, err := kube.NewClient(&rest.Config{Host: "http://" + closed.Addr().String()}, "test")
 	if err != nil {
 		t.Fatal(err)

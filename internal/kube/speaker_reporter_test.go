@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/kubetest"
@@ -94,87 +95,91 @@ func shows(api *kubetest.API, uid types.UID, want map[netip.Addr][]v1beta1.Annou
 }
 
 func TestAttemptsAreReportedBesideAnnouncements(t *testing.T) {
-	api := kubetest.New(t)
-	attempts := func(n int) (out []v1beta1.Attempt) {
-		for i := range n {
-			out = append(out, v1beta1.Attempt{Namespace: "web", Name: fmt.Sprint("s", i), Address: "192.0.2.1", Result: v1beta1.ResultReached})
-		}
-		return out
-	}
-	reported := func() (n int) {
-		for _, s := range api.AnnouncementSlices() {
-			if n += len(s.Attempts); len(s.Attempts) > v1beta1.MaxAttempts {
-				t.Fatalf("%s has %d attempts", s.Name, len(s.Attempts))
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		attempts := func(n int) (out []v1beta1.Attempt) {
+			for i := range n {
+				out = append(out, v1beta1.Attempt{Namespace: "web", Name: fmt.Sprint("s", i), Address: "192.0.2.1", Result: v1beta1.ResultReached})
 			}
+			return out
 		}
-		return n
-	}
-	r, stop := report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(announced(0, 3))
-	r.SetAttempts(attempts(1200))
-	wait.For(t, "all attempts are reported", func() bool { return reported() == 1200 })
-	stop()
-	before := writes(api)
-	r, _ = report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(announced(0, 4))
-	wait.For(t, "the next process reports", func() bool { return writes(api) > before })
-	if n := reported(); n != 1200 {
-		t.Errorf("after a restart, %d attempts of the process before are left", n)
-	}
-	unknown := attempts(1201)
-	for i := range unknown {
-		unknown[i].Result = ""
-	}
-	unknown[0].Result = v1beta1.ResultNoAnswer
-	before = writes(api)
-	r.SetAttempts(unknown)
-	wait.For(t, "the first result of the next process is reported", func() bool { return writes(api) > before })
-	if n := reported(); n != 1200 {
-		t.Errorf("%d attempts are reported, want the 1200 whose results are known, by this or the process before", n)
-	}
-	r.SetAttempts(nil)
-	wait.For(t, "nothing is tried any more", func() bool { return reported() == 0 })
+		reported := func() (n int) {
+			for _, s := range api.AnnouncementSlices() {
+				if n += len(s.Attempts); len(s.Attempts) > v1beta1.MaxAttempts {
+					t.Fatalf("%s has %d attempts", s.Name, len(s.Attempts))
+				}
+			}
+			return n
+		}
+		r, stop := report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(announced(0, 3))
+		r.SetAttempts(attempts(1200))
+		wait.For(t, "all attempts are reported", func() bool { return reported() == 1200 })
+		stop()
+		before := writes(api)
+		r, _ = report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(announced(0, 4))
+		wait.For(t, "the next process reports", func() bool { return writes(api) > before })
+		if n := reported(); n != 1200 {
+			t.Errorf("after a restart, %d attempts of the process before are left", n)
+		}
+		unknown := attempts(1201)
+		for i := range unknown {
+			unknown[i].Result = ""
+		}
+		unknown[0].Result = v1beta1.ResultNoAnswer
+		before = writes(api)
+		r.SetAttempts(unknown)
+		wait.For(t, "the first result of the next process is reported", func() bool { return writes(api) > before })
+		if n := reported(); n != 1200 {
+			t.Errorf("%d attempts are reported, want the 1200 whose results are known, by this or the process before", n)
+		}
+		r.SetAttempts(nil)
+		wait.For(t, "nothing is tried any more", func() bool { return reported() == 0 })
+	})
 }
 
 func TestAnnouncedByReturnsAddressesOfLastReport(t *testing.T) {
-	api := kubetest.New(t)
-	began := time.Now().Add(-time.Second)
-	r, _ := report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	all := announced(0, 3)
-	all[netip.MustParseAddr("10.0.0.1")][0].Role = v1beta1.RoleStandIn
-	all[netip.MustParseAddr("10.0.0.2")][0].Protocol = v1beta1.ProtocolBGP
-	r.SetAnnouncements(all)
-	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, all) })
-	check := func(node string, earliest time.Time, want string) {
-		t.Helper()
-		addrs, announces, err := api.Client().AnnouncedBy(t.Context(), node, earliest)
-		if got := fmt.Sprint(addrs, announces); err != nil || got != want {
-			t.Errorf("%s has announced %v since %s, error %v; want %s", node, got, earliest, err, want)
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		began := time.Now().Add(-time.Second)
+		r, _ := report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		all := announced(0, 3)
+		all[netip.MustParseAddr("10.0.0.1")][0].Role = v1beta1.RoleStandIn
+		all[netip.MustParseAddr("10.0.0.2")][0].Protocol = v1beta1.ProtocolBGP
+		r.SetAnnouncements(all)
+		wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, all) })
+		check := func(node string, earliest time.Time, want string) {
+			t.Helper()
+			addrs, announces, err := api.Client().AnnouncedBy(t.Context(), node, earliest)
+			if got := fmt.Sprint(addrs, announces); err != nil || got != want {
+				t.Errorf("%s has announced %v since %s, error %v; want %s", node, got, earliest, err, want)
+			}
 		}
-	}
-	check("n1", began, "[10.0.0.0] true")
-	check("n1", time.Now().Add(time.Second), "[] false") // its kernel has started since then
-	check("n2", began, "[] false")
-	layer2 := netip.MustParseAddr("10.0.0.0")
-	delete(all, layer2)
-	r.SetAnnouncements(map[netip.Addr][]v1beta1.Announcement{layer2: nil})
-	wait.For(t, "only BGP and a stand-in are left", func() bool { return shows(api, nodeUID, all) })
-	check("n1", began, "[] true")
+		check("n1", began, "[10.0.0.0] true")
+		check("n1", time.Now().Add(time.Second), "[] false") // its kernel has started since then
+		check("n2", began, "[] false")
+		layer2 := netip.MustParseAddr("10.0.0.0")
+		delete(all, layer2)
+		r.SetAnnouncements(map[netip.Addr][]v1beta1.Announcement{layer2: nil})
+		wait.For(t, "only BGP and a stand-in are left", func() bool { return shows(api, nodeUID, all) })
+		check("n1", began, "[] true")
 
-	// The node was drained. It could serve Services unless it had just started.
-	r.SetAnnouncements(map[netip.Addr][]v1beta1.Announcement{netip.MustParseAddr("10.0.0.1"): nil, netip.MustParseAddr("10.0.0.2"): nil})
-	for reason, want := range map[string]string{v1beta1.ReasonStarting: "[] false", "Healthy": "[] true"} {
-		path := metav1.Condition{Type: v1beta1.SpeakerServicePathHealthy, Status: metav1.ConditionUnknown, Reason: reason, Message: "m"}
-		r.SetStatus(nodeUID, v1beta1.SpeakerStatus{Version: "v1", Conditions: []metav1.Condition{path}})
-		wait.For(t, "it is reported that the node can serve, or not", func() bool {
-			s := api.Speaker("n1")
-			return len(api.AnnouncementSlices()) == 0 && s != nil && s.Status.Conditions[0].Reason == reason
-		})
-		check("n1", began, want)
-	}
+		// The node was drained. It could serve Services unless it had just started.
+		r.SetAnnouncements(map[netip.Addr][]v1beta1.Announcement{netip.MustParseAddr("10.0.0.1"): nil, netip.MustParseAddr("10.0.0.2"): nil})
+		for reason, want := range map[string]string{v1beta1.ReasonStarting: "[] false", "Healthy": "[] true"} {
+			path := metav1.Condition{Type: v1beta1.SpeakerServicePathHealthy, Status: metav1.ConditionUnknown, Reason: reason, Message: "m"}
+			r.SetStatus(nodeUID, v1beta1.SpeakerStatus{Version: "v1", Conditions: []metav1.Condition{path}})
+			wait.For(t, "it is reported that the node can serve, or not", func() bool {
+				s := api.Speaker("n1")
+				return len(api.AnnouncementSlices()) == 0 && s != nil && s.Status.Conditions[0].Reason == reason
+			})
+			check("n1", began, want)
+		}
+	})
 }
 
 // since returns the time of an announcement.
@@ -192,157 +197,171 @@ func since(api *kubetest.API, address string) time.Time {
 func writes(api *kubetest.API) int { return len(api.Writes()) }
 
 func TestUnchangedReportIsWrittenOnce(t *testing.T) {
-	api := kubetest.New(t)
-	r, _ := report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(announced(0, 1100))
-	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 1100)) })
-	s := api.Speaker("n1")
-	if s == nil || s.Status.Version != "v1" || len(s.Status.Conditions) != 1 || s.Status.Conditions[0].LastTransitionTime.IsZero() || s.OwnerReferences[0].Kind != "Node" {
-		t.Fatalf("the Speaker is %+v", s)
-	}
-	before := api.Writes()
-	if len(before) != 2+3 {
-		t.Errorf("1,100 addresses were written as %q, want the Speaker, its status and 3 slices", before)
-	}
-	for range 50 {
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, _ := report(t, api)
 		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
 		r.SetAnnouncements(announced(0, 1100))
-	}
-	r.SetAnnouncements(announced(1100, 1)) // all earlier changes are written before this one
-	wait.For(t, "one more address is reported", func() bool { return shows(api, nodeUID, announced(0, 1101)) })
-	if after := api.Writes(); len(after) != len(before)+1 {
-		t.Errorf("one address more, and 50 times nothing new, cost %q", after[len(before):])
-	}
+		wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 1100)) })
+		s := api.Speaker("n1")
+		if s == nil || s.Status.Version != "v1" || len(s.Status.Conditions) != 1 || s.Status.Conditions[0].LastTransitionTime.IsZero() || s.OwnerReferences[0].Kind != "Node" {
+			t.Fatalf("the Speaker is %+v", s)
+		}
+		before := api.Writes()
+		if len(before) != 2+3 {
+			t.Errorf("1,100 addresses were written as %q, want the Speaker, its status and 3 slices", before)
+		}
+		for range 50 {
+			r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+			r.SetAnnouncements(announced(0, 1100))
+		}
+		r.SetAnnouncements(announced(1100, 1)) // all earlier changes are written before this one
+		wait.For(t, "one more address is reported", func() bool { return shows(api, nodeUID, announced(0, 1101)) })
+		if after := api.Writes(); len(after) != len(before)+1 {
+			t.Errorf("one address more, and 50 times nothing new, cost %q", after[len(before):])
+		}
+	})
 }
 
 // Some conditions exist only while there is a problem.
 func TestObsoleteConditionIsRemoved(t *testing.T) {
-	api := kubetest.New(t)
-	r, _ := report(t, api)
-	well := ready(metav1.ConditionTrue)
-	filtered := *well.DeepCopy()
-	filtered.Conditions = append(filtered.Conditions, metav1.Condition{Type: v1beta1.SpeakerReversePathFiltered, Status: metav1.ConditionTrue, Reason: "Strict", Message: "m"})
-	has := func(n int) func() bool {
-		return func() bool { s := api.Speaker("n1"); return s != nil && len(s.Status.Conditions) == n }
-	}
-	r.SetStatus(nodeUID, filtered)
-	wait.For(t, "both conditions are reported", has(2))
-	since := api.Speaker("n1").Status.Conditions[0].LastTransitionTime
-	r.SetStatus(nodeUID, well)
-	wait.For(t, "one condition is removed", has(1))
-	if c := api.Speaker("n1").Status.Conditions[0]; c.Type != v1beta1.SpeakerReady || !c.LastTransitionTime.Equal(&since) {
-		t.Errorf("the other condition is %+v", c)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, _ := report(t, api)
+		well := ready(metav1.ConditionTrue)
+		filtered := *well.DeepCopy()
+		filtered.Conditions = append(filtered.Conditions, metav1.Condition{Type: v1beta1.SpeakerReversePathFiltered, Status: metav1.ConditionTrue, Reason: "Strict", Message: "m"})
+		has := func(n int) func() bool {
+			return func() bool { s := api.Speaker("n1"); return s != nil && len(s.Status.Conditions) == n }
+		}
+		r.SetStatus(nodeUID, filtered)
+		wait.For(t, "both conditions are reported", has(2))
+		since := api.Speaker("n1").Status.Conditions[0].LastTransitionTime
+		r.SetStatus(nodeUID, well)
+		wait.For(t, "one condition is removed", has(1))
+		if c := api.Speaker("n1").Status.Conditions[0]; c.Type != v1beta1.SpeakerReady || !c.LastTransitionTime.Equal(&since) {
+			t.Errorf("the other condition is %+v", c)
+		}
+	})
 }
 
 func TestTakeoverNeedsFewWrites(t *testing.T) {
-	api := kubetest.New(t)
-	r, _ := report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(announced(0, 2000))
-	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2000)) })
-	before := writes(api)
-	for i := range 1000 { // one by one, like claims
-		r.SetAnnouncements(announced(2000+i, 1))
-	}
-	wait.For(t, "1,000 more addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3000)) })
-	if n := writes(api) - before; n > 6 {
-		t.Errorf("1,000 addresses that come one by one cost %d writes", n)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, _ := report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(announced(0, 2000))
+		wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2000)) })
+		before := writes(api)
+		for i := range 1000 { // one by one, like claims
+			r.SetAnnouncements(announced(2000+i, 1))
+		}
+		wait.For(t, "1,000 more addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3000)) })
+		if n := writes(api) - before; n > 6 {
+			t.Errorf("1,000 addresses that come one by one cost %d writes", n)
+		}
+	})
 }
 
 func TestRestartedSpeakerUpdatesExistingSlices(t *testing.T) {
-	api := kubetest.New(t)
-	r, stop := report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(announced(0, 3))
-	wait.For(t, "three addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3)) })
-	kept, other := since(api, "10.0.0.1"), since(api, "10.0.0.2")
-	stop()
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, stop := report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(announced(0, 3))
+		wait.For(t, "three addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3)) })
+		kept, other := since(api, "10.0.0.1"), since(api, "10.0.0.2")
+		stop()
 
-	r, stop = report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	second := announced(1, 3) // without the first address, and with a new one
-	second[netip.MustParseAddr("10.0.0.2")][0].Role = v1beta1.RoleStandIn
-	before := writes(api)
-	r.SetAnnouncements(second)
-	wait.For(t, "the new process's announcements are reported", func() bool { return shows(api, nodeUID, second) })
-	if n := writes(api) - before; n != 1 {
-		t.Errorf("it took %d writes, want 1", n)
-	}
-	if !since(api, "10.0.0.1").Equal(kept) || since(api, "10.0.0.2").Equal(other) {
-		t.Errorf("the time of the same role is %v, was %v; the time of the new role is %v, was %v", since(api, "10.0.0.1"), kept, since(api, "10.0.0.2"), other)
-	}
-	stop()
+		r, stop = report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		second := announced(1, 3) // without the first address, and with a new one
+		second[netip.MustParseAddr("10.0.0.2")][0].Role = v1beta1.RoleStandIn
+		before := writes(api)
+		r.SetAnnouncements(second)
+		wait.For(t, "the new process's announcements are reported", func() bool { return shows(api, nodeUID, second) })
+		if n := writes(api) - before; n != 1 {
+			t.Errorf("it took %d writes, want 1", n)
+		}
+		if !since(api, "10.0.0.1").Equal(kept) || since(api, "10.0.0.2").Equal(other) {
+			t.Errorf("the time of the same role is %v, was %v; the time of the new role is %v, was %v", since(api, "10.0.0.1"), kept, since(api, "10.0.0.2"), other)
+		}
+		stop()
 
-	before = writes(api)
-	r, _ = report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(nil)
-	wait.For(t, "a speaker without addresses has no slices", func() bool { return len(api.AnnouncementSlices()) == 0 })
-	if n := writes(api) - before; n != 1 {
-		t.Errorf("it took %d writes, want 1", n)
-	}
+		before = writes(api)
+		r, _ = report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(nil)
+		wait.For(t, "a speaker without addresses has no slices", func() bool { return len(api.AnnouncementSlices()) == 0 })
+		if n := writes(api) - before; n != 1 {
+			t.Errorf("it took %d writes, want 1", n)
+		}
+	})
 }
 
 func TestNoSliceIsWrittenBeforeAnnouncementsAreKnown(t *testing.T) {
-	api := kubetest.New(t)
-	r, stop := report(t, api)
-	r.SetStatus("", ready(metav1.ConditionTrue)) // the Node does not exist
-	r.SetAnnouncements(announced(0, 1))
-	stop() // a last round
-	if w := api.Writes(); len(w) > 0 {
-		t.Errorf("without a Node: %q", w)
-	}
-	r, stop = report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionFalse)) // it has not joined yet, so its announcements are unknown
-	wait.For(t, "the Speaker says that it is not ready", func() bool {
-		s := api.Speaker("n1")
-		return s != nil && len(s.Status.Conditions) == 1
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, stop := report(t, api)
+		r.SetStatus("", ready(metav1.ConditionTrue)) // the Node does not exist
+		r.SetAnnouncements(announced(0, 1))
+		stop() // a last round
+		if w := api.Writes(); len(w) > 0 {
+			t.Errorf("without a Node: %q", w)
+		}
+		r, stop = report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionFalse)) // it has not joined yet, so its announcements are unknown
+		wait.For(t, "the Speaker says that it is not ready", func() bool {
+			s := api.Speaker("n1")
+			return s != nil && len(s.Status.Conditions) == 1
+		})
+		stop()
+		if s := api.AnnouncementSlices(); len(s) > 0 {
+			t.Errorf("slices %v", s)
+		}
 	})
-	stop()
-	if s := api.AnnouncementSlices(); len(s) > 0 {
-		t.Errorf("slices %v", s)
-	}
 }
 
 // Otherwise each restart of a speaker would revoke that a node is dead, and its pods would get traffic again.
 func TestRestartedSpeakerKeepsReportsUntilItHasJoined(t *testing.T) {
-	api := kubetest.New(t)
-	r, stop := report(t, api)
-	status := ready(metav1.ConditionTrue)
-	status.Gossip, status.Unreachable = v1beta1.GossipStatus{Majority: true, Missing: []string{"n2"}}, []v1beta1.UnreachableNode{{Node: "n2"}}
-	r.SetStatus(nodeUID, status)
-	r.SetAnnouncements(nil)
-	says := func(missing int, ready metav1.ConditionStatus) func() bool {
-		return func() bool {
-			s := api.Speaker("n1")
-			return s != nil && len(s.Status.Conditions) == 1 && s.Status.Conditions[0].Status == ready && len(s.Status.Gossip.Missing) == missing && len(s.Status.Unreachable) == missing
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, stop := report(t, api)
+		status := ready(metav1.ConditionTrue)
+		status.Gossip, status.Unreachable = v1beta1.GossipStatus{Majority: true, Missing: []string{"n2"}}, []v1beta1.UnreachableNode{{Node: "n2"}}
+		r.SetStatus(nodeUID, status)
+		r.SetAnnouncements(nil)
+		says := func(missing int, ready metav1.ConditionStatus) func() bool {
+			return func() bool {
+				s := api.Speaker("n1")
+				return s != nil && len(s.Status.Conditions) == 1 && s.Status.Conditions[0].Status == ready && len(s.Status.Gossip.Missing) == missing && len(s.Status.Unreachable) == missing
+			}
 		}
-	}
-	wait.For(t, "n2 is unreachable", says(1, metav1.ConditionTrue))
-	stop()
-	r, _ = report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
-	wait.For(t, "the next process starts, and n2 is still reported", says(1, metav1.ConditionFalse))
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(nil)
-	wait.For(t, "it has joined and sees n2", says(0, metav1.ConditionTrue))
+		wait.For(t, "n2 is unreachable", says(1, metav1.ConditionTrue))
+		stop()
+		r, _ = report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
+		wait.For(t, "the next process starts, and n2 is still reported", says(1, metav1.ConditionFalse))
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(nil)
+		wait.For(t, "it has joined and sees n2", says(0, metav1.ConditionTrue))
+	})
 }
 
 func TestLastReportIsWrittenAtTheEnd(t *testing.T) {
-	api := kubetest.New(t)
-	r, stop := report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(announced(0, 2))
-	wait.For(t, "two addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
-	r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
-	r.SetAnnouncements(withdrawn(0, 2))
-	stop()
-	if s := api.Speaker("n1"); s.Status.Conditions[0].Status != metav1.ConditionFalse || len(api.AnnouncementSlices()) != 0 {
-		t.Errorf("after the end: %v, %v", s.Status, api.AnnouncementSlices())
-	}
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, stop := report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(announced(0, 2))
+		wait.For(t, "two addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
+		r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
+		r.SetAnnouncements(withdrawn(0, 2))
+		stop()
+		if s := api.Speaker("n1"); s.Status.Conditions[0].Status != metav1.ConditionFalse || len(api.AnnouncementSlices()) != 0 {
+			t.Errorf("after the end: %v, %v", s.Status, api.AnnouncementSlices())
+		}
+	})
 }
 
 func TestForeignWritesAreReverted(t *testing.T) {
@@ -366,7 +385,7 @@ func TestForeignWritesAreReverted(t *testing.T) {
 			api.Create("announcementslices", s)
 		}},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
+		virtual.Run(t, tc.name, func(t *testing.T) {
 			api := kubetest.New(t)
 			r, _ := report(t, api)
 			r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
@@ -383,62 +402,68 @@ func TestForeignWritesAreReverted(t *testing.T) {
 }
 
 func TestReportIsCorrectedAfterDatabaseRestore(t *testing.T) {
-	api := kubetest.New(t)
-	r, _ := report(t, api)
-	says := func(want metav1.ConditionStatus) func() bool {
-		return func() bool {
-			s := api.Speaker("n1")
-			return s != nil && len(s.Status.Conditions) > 0 && s.Status.Conditions[0].Status == want
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, _ := report(t, api)
+		says := func(want metav1.ConditionStatus) func() bool {
+			return func() bool {
+				s := api.Speaker("n1")
+				return s != nil && len(s.Status.Conditions) > 0 && s.Status.Conditions[0].Status == want
+			}
 		}
-	}
-	r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
-	wait.For(t, "the speaker is not ready", says(metav1.ConditionFalse))
-	for range 9 { // versions that the restored database does not have
-		api.Create("speakers", &v1beta1.Speaker{ObjectMeta: metav1.ObjectMeta{Name: "n2"}})
-		api.Delete("speakers", "", "n2")
-	}
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	wait.For(t, "the Speaker is Ready, and the cache shows it", func() bool {
-		return says(metav1.ConditionTrue)() && r.Wrote() == api.Version() && r.Reached(kube.ResourceSpeakers) == api.Version()
+		r.SetStatus(nodeUID, ready(metav1.ConditionFalse))
+		wait.For(t, "the speaker is not ready", says(metav1.ConditionFalse))
+		for range 9 { // versions that the restored database does not have
+			api.Create("speakers", &v1beta1.Speaker{ObjectMeta: metav1.ObjectMeta{Name: "n2"}})
+			api.Delete("speakers", "", "n2")
+		}
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		wait.For(t, "the Speaker is Ready, and the cache shows it", func() bool {
+			return says(metav1.ConditionTrue)() && r.Wrote() == api.Version() && r.Reached(kube.ResourceSpeakers) == api.Version()
+		})
+		api.Restore(func() {
+			api.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Conditions[0].Status = metav1.ConditionFalse })
+		})
+		wait.For(t, "the Speaker is Ready again", says(metav1.ConditionTrue))
 	})
-	api.Restore(func() {
-		api.EditSpeaker("n1", func(s *v1beta1.Speaker) { s.Status.Conditions[0].Status = metav1.ConditionFalse })
-	})
-	wait.For(t, "the Speaker is Ready again", says(metav1.ConditionTrue))
 }
 
 // The watch may report the creation and deletion of a slice before the response to its creation arrives.
 func TestSliceDeletedBeforeResponseIsRecreated(t *testing.T) {
-	api := kubetest.New(t)
-	r, _ := report(t, api)
-	var once sync.Once
-	deleted := make(chan struct{})
-	api.Written(func(req *http.Request) {
-		if req.Method != http.MethodPost || !strings.HasSuffix(req.URL.Path, "/announcementslices") {
-			return
-		}
-		once.Do(func() {
-			defer close(deleted)
-			api.Delete("announcementslices", "", "n1-0")
-			wait.For(t, "the deletion is seen", func() bool { return r.Reached(kube.ResourceAnnouncementSlices) == api.Version() })
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, _ := report(t, api)
+		var once sync.Once
+		deleted := make(chan struct{})
+		api.Written(func(req *http.Request) {
+			if req.Method != http.MethodPost || !strings.HasSuffix(req.URL.Path, "/announcementslices") {
+				return
+			}
+			once.Do(func() {
+				defer close(deleted)
+				api.Delete("announcementslices", "", "n1-0")
+				wait.For(t, "the deletion is seen", func() bool { return r.Reached(kube.ResourceAnnouncementSlices) == api.Version() })
+			})
 		})
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(announced(0, 2))
+		<-deleted // the first slice may exist until then
+		wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
 	})
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(announced(0, 2))
-	<-deleted // the first slice may exist until then
-	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
 }
 
 func TestObjectsOfRecreatedNodeAreReplaced(t *testing.T) {
-	api := kubetest.New(t)
-	r, _ := report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	r.SetAnnouncements(announced(0, 2))
-	wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
-	r.SetStatus("another", ready(metav1.ConditionTrue))
-	wait.For(t, "everything belongs to the new Node", func() bool {
-		s := api.Speaker("n1")
-		return shows(api, "another", announced(0, 2)) && s != nil && s.OwnerReferences[0].UID == "another" && s.Status.Version == "v1"
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, _ := report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		r.SetAnnouncements(announced(0, 2))
+		wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 2)) })
+		r.SetStatus("another", ready(metav1.ConditionTrue))
+		wait.For(t, "everything belongs to the new Node", func() bool {
+			s := api.Speaker("n1")
+			return shows(api, "another", announced(0, 2)) && s != nil && s.OwnerReferences[0].UID == "another" && s.Status.Version == "v1"
+		})
 	})
 }
 
@@ -450,7 +475,7 @@ func TestFailedWritesAreRepeated(t *testing.T) {
 	}{
 		{"a conflict", http.StatusConflict, 2}, {"no rights", http.StatusForbidden, 3}, {"trouble", http.StatusInternalServerError, 3},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
+		virtual.Run(t, tc.name, func(t *testing.T) {
 			api := kubetest.New(t)
 			var mu sync.Mutex
 			left := tc.times
@@ -469,7 +494,7 @@ func TestFailedWritesAreRepeated(t *testing.T) {
 			wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, announced(0, 600)) })
 		})
 	}
-	t.Run("an API server that was unreachable", func(t *testing.T) {
+	virtual.Run(t, "an API server that was unreachable", func(t *testing.T) {
 		api := kubetest.New(t)
 		r, _ := report(t, api)
 		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
@@ -485,37 +510,39 @@ func TestFailedWritesAreRepeated(t *testing.T) {
 
 // The slices contain the last announcements of each address, and are at most twice as many as necessary.
 func TestSlicesContainLastAnnouncements(t *testing.T) {
-	api := kubetest.New(t)
-	r, _ := report(t, api)
-	r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
-	want := map[netip.Addr][]v1beta1.Announcement{}
-	for round := range 12 {
-		change := announced(round*173%2000, 400)
-		if round%3 == 2 {
-			change = withdrawn(round*97%2000, 700)
-		}
-		for addr, a := range change {
-			if a == nil {
-				delete(want, addr)
-			} else {
-				want[addr] = a
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, _ := report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		want := map[netip.Addr][]v1beta1.Announcement{}
+		for round := range 12 {
+			change := announced(round*173%2000, 400)
+			if round%3 == 2 {
+				change = withdrawn(round*97%2000, 700)
 			}
+			for addr, a := range change {
+				if a == nil {
+					delete(want, addr)
+				} else {
+					want[addr] = a
+				}
+			}
+			r.SetAnnouncements(change)
+			wait.For(t, fmt.Sprint("round ", round, " is shown"), func() bool { return shows(api, nodeUID, want) })
 		}
-		r.SetAnnouncements(change)
-		wait.For(t, fmt.Sprint("round ", round, " is shown"), func() bool { return shows(api, nodeUID, want) })
-	}
-	if n := len(api.AnnouncementSlices()); n > 2*(len(want)/v1beta1.MaxAnnouncements+1) {
-		t.Errorf("%d addresses are in %d slices", len(want), n)
-	}
-	if !slices.ContainsFunc(api.Writes(), func(w string) bool { return strings.HasPrefix(w, "PUT announcementslices") }) {
-		t.Error("no slice was ever changed")
-	}
+		if n := len(api.AnnouncementSlices()); n > 2*(len(want)/v1beta1.MaxAnnouncements+1) {
+			t.Errorf("%d addresses are in %d slices", len(want), n)
+		}
+		if !slices.ContainsFunc(api.Writes(), func(w string) bool { return strings.HasPrefix(w, "PUT announcementslices") }) {
+			t.Error("no slice was ever changed")
+		}
+	})
 }
 
 // Reports stay recent even if they change all the time, if the API server is slow, and after it was unreachable.
 func TestReportsAreNeverOlderThanTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		r := newReporter(api)
 		run(t, r)
 		api.Written(func(*http.Request) { time.Sleep(300 * time.Millisecond) })
@@ -585,7 +612,7 @@ func TestReportsAreNeverOlderThanTenSeconds(t *testing.T) {
 // Users see what happens on a cluster that never rests.
 func TestConstantChangesAreReportedWithinTwoSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		r := newReporter(api)
 		run(t, r)
 		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
@@ -602,7 +629,7 @@ func TestConstantChangesAreReportedWithinTwoSeconds(t *testing.T) {
 // The controller may use this report within a second.
 func TestUnreachableNodesAreReportedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		r := newReporter(api)
 		run(t, r)
 		status := ready(metav1.ConditionTrue)

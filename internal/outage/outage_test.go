@@ -34,7 +34,7 @@ type scene struct {
 
 func stage(t *testing.T, play func(s *scene)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{T: t, api: kubetest.InMemory(t)}
+		s := &scene{T: t, api: kubetest.New(t)}
 		for i := range 3 {
 			name := fmt.Sprint("n", i)
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}

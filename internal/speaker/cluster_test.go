@@ -35,7 +35,7 @@ func reads(t *testing.T, api *kubetest.API) *Cluster {
 // A kubelet updates its Node's status every few minutes although nothing has changed. In a cluster of 5,000 nodes that is 17 times a second.
 func TestChangesInTheClusterAreNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		api.Create("nodes", readyNode("n1", "192.0.2.11"))
 		shop := plannertest.Service("shop", corev1.ServiceExternalTrafficPolicyLocal, "192.0.2.100")
 		shop.Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionTrue, Message: "Holds 192.0.2.100 from pool lan"}}
@@ -94,7 +94,7 @@ func TestChangesInTheClusterAreNews(t *testing.T) {
 // The load of all watches must not grow with the square of the cluster. Therefore speakers use the NodeSummaries as soon as they are complete.
 func TestSpeakersStopWatchingNodesOnceAllAreSummarized(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		node := func(name string) *corev1.Node {
 			api.Create("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
 			api.EditNode(name, func(n *corev1.Node) { n.Status = readyNode(name, "192.0.2.11").Status })

@@ -143,7 +143,7 @@ func TestGossipMoved(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				api := kubetest.InMemory(t)
+				api := kubetest.New(t)
 				api.Create("nodes", readyNode("n1", "192.0.2.11"))
 				api.Create("nodes", readyNode("n2", "192.0.2.12"))
 				caches := reads(t, api)

@@ -37,7 +37,7 @@ type fleet struct {
 func fleetAddr(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}) }
 
 func newFleet(t *testing.T, n int) *fleet {
-	f := &fleet{t: t, api: kubetest.InMemory(t), silent: map[netip.Addr]bool{}, open: map[netip.AddrPort]bool{}}
+	f := &fleet{t: t, api: kubetest.New(t), silent: map[netip.Addr]bool{}, open: map[netip.AddrPort]bool{}}
 	nodes := map[string]cluster.Node{}
 	for i := range n {
 		name := fmt.Sprint("n", i)

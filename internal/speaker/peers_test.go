@@ -101,7 +101,7 @@ func TestSessionsStartOnceThePasswordsAreRead(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				api, peer := kubetest.InMemory(t), router("tor", "198.51.100.1")
+				api, peer := kubetest.New(t), router("tor", "198.51.100.1")
 				if c.secret != "" {
 					peer.Spec.PasswordSecret = &v1beta1.SecretReference{Name: c.secret}
 				}
@@ -130,7 +130,7 @@ func TestSpeakerReadsOnlyTheSecretsThatPeersName(t *testing.T) {
 	utilruntime.ErrorHandlers = nil
 	defer func() { utilruntime.ErrorHandlers = handlers }()
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		var allowed atomic.Value // the only Secret that the Role names
 		allowed.Store("tor")
 		api.Fault(func(r *http.Request) int {

@@ -51,7 +51,7 @@ func TestSteeringEndsWithItsDaemonSet(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				api := kubetest.InMemory(t)
+				api := kubetest.New(t)
 				api.Create("nodes", readyNode("n1", "192.0.2.11"))
 				api.Create("namespaces", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
 				c := reads(t, api)

@@ -99,7 +99,7 @@ func refuse(t *testing.T, api *kubetest.API, c *candidate) {
 
 func TestNextLeaderWaitsUntilPreviousHasFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		var leaders atomic.Int32
 		const longer = 25 * time.Second // longer than the Lease lasts without a renewal
 		a := start(t, api, "candidate-a", &leaders, longer)
@@ -117,7 +117,7 @@ func TestNextLeaderWaitsUntilPreviousHasFinished(t *testing.T) {
 
 func TestLeaderWithoutRenewalStopsBeforeNextLeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		var leaders atomic.Int32
 		a := start(t, api, "candidate-a", &leaders, time.Hour) // its last request hangs
 		wait.AtMost(t, takesOver, "a leads", a.leads.Load)
@@ -131,7 +131,7 @@ func TestLeaderWithoutRenewalStopsBeforeNextLeads(t *testing.T) {
 // All requests of the leader hang until another one has taken over.
 func TestFormerLeaderDoesNotTakeLeaseBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		var leaders atomic.Int32
 		a := start(t, api, "candidate-a", &leaders, 0)
 		wait.AtMost(t, takesOver, "a leads", a.leads.Load)
@@ -153,7 +153,7 @@ func TestFormerLeaderDoesNotTakeLeaseBack(t *testing.T) {
 
 func TestLeaderLeadsAgainAfterOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		var leaders atomic.Int32
 		a := start(t, api, "candidate-a", &leaders, 0)
 		wait.AtMost(t, takesOver, "a leads", a.leads.Load)
@@ -167,7 +167,7 @@ func TestLeaderLeadsAgainAfterOutage(t *testing.T) {
 
 func TestRunReturnsErrorOfWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		broken := errors.New("broken")
 		err := leader.Run(t.Context(), api.Client().Coordination, leader.Lease{Namespace: "herald-system", Name: "herald-controller", Identity: "a"}, log.NewNopLogger(),
 			func(context.Context, context.Context) error { return broken })
@@ -180,7 +180,7 @@ func TestRunReturnsErrorOfWork(t *testing.T) {
 // In a rolling update, a controller with client-go's elector may hold the Lease or wait for it.
 func TestLeaseIsCompatibleWithClientGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := kubetest.InMemory(t)
+		api := kubetest.New(t)
 		old, lasts, transitions := "old", int32(10), int32(3)
 		renewed := func(l *coordinationv1.Lease) {
 			now := metav1.NewMicroTime(time.Now().Add(-time.Hour)) // the clock of its machine is slow
