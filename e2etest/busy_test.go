@@ -11,6 +11,7 @@ import (
 var busy = flag.Duration("busy", 0, "how long tests keep twice as many threads busy as there are cores; 0 skips these tests")
 
 func TestBusyNodesKeepTheirRoutes(t *testing.T) {
+	belongsTo(t, longPart)
 	if *busy == 0 {
 		t.Skip("takes long: set its duration with -busy, as make test-long does")
 	}

@@ -28,6 +28,7 @@ const causeLimit = 2 * time.Second
 // The web page and heraldctl status name the cause of a problem first, and soon after it began. The speakers notice the loss of the router by
 // BFD. Without it, they would wait for the end of the hold time.
 func TestCauseComesFirst(t *testing.T) {
+	belongsTo(t, lightPart)
 	fromPool := func(name, pool string) []byte {
 		return append([]byte("---\n"), app.Service{Name: name, Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": pool}}.Manifest()...)
 	}

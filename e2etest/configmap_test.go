@@ -102,6 +102,7 @@ func restoreCRDInstall(t *testing.T) {
 // The configuration of a cluster is replaced by a ConfigMap with the same documents, and the CRDs are deleted. Then the
 // ConfigMap gets an invalid and a valid edit. The first Service keeps its addresses throughout.
 func TestConfigMapReplacesCRDs(t *testing.T) {
+	belongsTo(t, containersPart)
 	sample, err := os.ReadFile(filepath.Join(root, "config", "samples", "pool.yaml"))
 	if err != nil {
 		t.Fatal(err)

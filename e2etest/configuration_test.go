@@ -45,6 +45,7 @@ func resourceClient(t *testing.T, kind string) dynamic.ResourceInterface {
 }
 
 func TestUnknownFieldIsRejected(t *testing.T) {
+	needsContainers(t, "schema validation")
 	o := &unstructured.Unstructured{Object: map[string]any{
 		"metadata": map[string]any{"name": "x"}, "spec": map[string]any{"addresses": []any{"192.0.2.0/24"}, "adresses": []any{}}}}
 	o.SetGroupVersionKind(v1beta1.GroupVersion.WithKind(config.KindIPAddressPool))
@@ -57,6 +58,7 @@ func TestUnknownFieldIsRejected(t *testing.T) {
 
 // The API server accepts each field of the samples, and Herald accepts all objects.
 func TestSamplesAreAccepted(t *testing.T) {
+	needsContainers(t, "schema validation")
 	files, err := filepath.Glob(filepath.Join(root, "config", "samples", "*.yaml"))
 	if err != nil {
 		t.Fatal(err)
@@ -76,6 +78,7 @@ func TestSamplesAreAccepted(t *testing.T) {
 }
 
 func TestPoolInUseIsNotDeleted(t *testing.T) {
+	needsContainers(t, "admission policies")
 	pools := resourceClient(t, config.KindIPAddressPool)
 	apply(t, poolManifest("used", `addresses: ["192.0.2.251/32"]`))
 	svc := service(t, app.Service{Name: "user", Selects: "testapp", IPFamilyPolicy: "SingleStack", IPFamilies: []string{"IPv4"},
@@ -135,6 +138,7 @@ func TestPoolInUseIsNotDeleted(t *testing.T) {
 }
 
 func TestEditTakesNoPortFromSSH(t *testing.T) {
+	needsContainers(t, "admission policies")
 	apply(t, poolManifest("on-nodes", `nodes: {ports: ["1-9999"]}`))
 	onNodes := app.Service{
 		Name: "on-nodes", Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": "on-nodes"},

@@ -17,6 +17,7 @@ import (
 
 // Both subtests take long, so they run in parallel: one affects n2, the other mostly n1.
 func TestNodeProblems(t *testing.T) {
+	belongsTo(t, timersPart)
 	t.Run("address conflict", testAddressConflict)
 	t.Run("service path down", testServicePathDown)
 }

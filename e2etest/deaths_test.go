@@ -24,6 +24,7 @@ var deaths = flag.Int("deaths", 0, "how often TestFailedConnectionsAfterNodeDeat
 // This test measures how long new connections fail after the death of a node that runs a third of a Service's pods. Clients
 // use an address of that node, an address of another node, and an address that a router sends to all nodes.
 func TestFailedConnectionsAfterNodeDeath(t *testing.T) {
+	belongsTo(t, longPart)
 	if *deaths == 0 {
 		t.Skip("takes half a minute for each death: set their number with -deaths")
 	}

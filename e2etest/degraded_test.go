@@ -39,6 +39,7 @@ func fetch(ctx context.Context, node, path string) (status int, body string, err
 // A speaker without the gossip secret is not ready, and reports the reason. The other speakers announce all addresses. It
 // becomes ready when the secret exists.
 func TestSpeakerWaitsForGossipSecret(t *testing.T) {
+	belongsTo(t, lightPart)
 	secrets := kube.CoreV1().Secrets(install.Namespace)
 	secret, err := secrets.Get(t.Context(), "herald-gossip", metav1.GetOptions{})
 	if err != nil {

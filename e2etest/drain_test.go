@@ -13,6 +13,7 @@ import (
 // Addresses leave a node before its speaker stops, and when the node is marked for a drain. They do not return by
 // themselves. A cordoned node keeps its addresses and gets no new ones.
 func TestDrainMovesAddresses(t *testing.T) {
+	belongsTo(t, containersPart)
 	addrs := serviceOn(t, "drained", 63, "n1")
 	// A second Service shares one of the addresses, so both Services move together.
 	second := loadBalancer("drained-too", withAnnotation("heraldlb.io/address-pool", "drained"), withAnnotation("heraldlb.io/allow-shared-ip", "drain"))

@@ -22,6 +22,7 @@ const restartGrace = 8 * time.Second
 // connections work, and the node answers ARP requests and Neighbor Solicitations. After the grace, the addresses move, and
 // no new connection fails.
 func TestRestartGrace(t *testing.T) {
+	belongsTo(t, lightPart)
 	const node = "n1"
 	addrs := serviceOn(t, "away", 61, node)
 

@@ -19,6 +19,7 @@ var update = flag.Bool("update", false, "write the output of heraldctl to testda
 // The output of each heraldctl command matches testdata/heraldctl. The cluster has a Service that one node announces on the
 // LAN, one that all nodes announce to a router, and one that cannot get an address.
 func TestGoldenOutput(t *testing.T) {
+	needsContainers(t, "CustomResourceDefinitions of other products")
 	ctl := heraldctl(t)
 	lan := serviceOn(t, "asked", 90, "n1") // testdata/heraldctl contains the names
 	apply(t, append([]byte(bgpObjects), bgpPeer(lab.RouterPort, "")...))
@@ -34,7 +35,8 @@ func TestGoldenOutput(t *testing.T) {
 		t.Fatal(err)
 	}
 	bundle, page, version := filepath.Join(t.TempDir(), "bundle.tar.gz"), filepath.Join(t.TempDir(), "page.html"), running.Status.Version
-	placeholders := strings.NewReplacer(bundle, "BUNDLE", page, "PAGE", `"`+version+`"`, "VERSION", version, "VERSION") // YAML quotes a version like 1234567
+	placeholders := strings.NewReplacer(bundle, "BUNDLE", page, "PAGE", `"`+version+`"`, "VERSION", version, "VERSION", // YAML quotes a version like 1234567
+		"heraldctl devel", "heraldctl VERSION") // if the test has built it
 	seen := map[string]bool{}
 	for _, c := range []struct {
 		name, args string

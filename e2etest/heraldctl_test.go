@@ -68,6 +68,7 @@ func (c heraldctlFunc) expect(t *testing.T, code int, args string, parts ...stri
 
 // heraldctl reports and changes what clients on the cluster's network see.
 func TestHeraldctl(t *testing.T) {
+	needsContainers(t, "permissions")
 	ctl := heraldctl(t)
 	addrs := serviceOn(t, "web", 90, "n1")
 

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/long"
 )
 
 // leader returns the holder identity of the controllers' Lease, and the pod of this controller.
@@ -64,8 +65,11 @@ func restartController(t *testing.T) {
 }
 
 // The leader is killed while it assigns addresses, the controllers are replaced, and the API server is restarted. No Service
-// ever loses an address, and no address is assigned twice.
+// ever loses an address, and no address is assigned twice. The tests of internal/controller and internal/kube/leader are the
+// quick form.
 func TestAddressesSurviveControllerFailures(t *testing.T) {
+	long.Only(t)
+	needsContainers(t, "an API server that can be killed during a write")
 	const name, waiting, more = "group", 200, 25
 	within(t, time.Minute, func(ctx context.Context) error {
 		return install.DeploymentReady(ctx, kube, install.Namespace, install.Controller)

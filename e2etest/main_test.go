@@ -3,18 +3,14 @@
 //
 // The tests share one cluster and run one after the other, in the order of the files. Each restores the cluster at its end.
 // They need root, and are skipped without it. Most need no containers and can run on a light lab, with the flag -light.
-// `make e2e` runs three parts of them, each on its own cluster: see the flag -part.
+// `make e2e` runs parts of them, each on its own cluster: see the flag -part.
 package e2etest
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
-	"strings"
 	"testing"
 
 	"k8s.io/client-go/kubernetes"
@@ -43,62 +39,12 @@ var (
 	light   = flag.Bool("light", false, "run on a light lab, which starts within seconds, and skip the tests that need containers")
 )
 
-// onContainers contains the tests that need a lab with containers, and what a light lab lacks for them.
-var onContainers = map[string]string{
-	"TestPoolInUseIsNotDeleted":              "admission policies",
-	"TestEditTakesNoPortFromSSH":             "admission policies",
-	"TestSpeakerWritesOnlyItsOwnObjects":     "admission policies",
-	"TestTokenPermissions":                   "permissions",
-	"TestPermissionsMatchRequests":           "permissions, and an audit log",
-	"TestHeraldctl":                          "permissions",
-	"TestGoldenOutput":                       "CustomResourceDefinitions of other products",
-	"TestMetricsRequirePermission":           "TokenReviews",
-	"TestSamplesAreAccepted":                 "schema validation",
-	"TestUnknownFieldIsRejected":             "schema validation",
-	"TestAddressesSurviveControllerFailures": "an API server that can be killed during a write",
-}
-
-var part = flag.String("part", "", "run one part of the tests: containers, on a cluster like k3s', or light or timers, on a light lab")
-
-// withTimers contains tests that mostly wait for timers. Their cluster is idle, so it can run beside the others.
-var withTimers = []string{
-	"TestNodeProblems",
-	"TestPodsAreReadyAfterReconnect",
-	"TestPodsAreReadyAgainAfterAnOutageOfTheAPIServer",
-	"TestServicesFollowTheProvidersPrefix",
-	"TestSteeringStepsBack",
-}
-
-// withContainers contains tests that belong to the part with containers although they can run on a light lab. They restart
-// pods, which a kubelet does there.
-var withContainers = []string{
-	"TestConfigMapReplacesCRDs",
-	"TestDrainMovesAddresses",
-	"TestPodsOfDeadNodeLeaveServices",
-	"TestTakeoverWithoutAPIServer",
-}
-
 func TestMain(m *testing.M) {
 	lab.Main()
 	flag.Parse()
-	tests := slices.Sorted(maps.Keys(onContainers)) // not on a light lab
-	switch *part {
-	case "":
-	case "containers":
-		flag.Set("test.run", pattern(append(tests, withContainers...)))
-		options.Network, options.ProxyMode = cmp.Or(options.Network, lab.Flannel), cmp.Or(options.ProxyMode, "iptables") // as k3s
-	case "light":
-		*light = true
-		tests = slices.Concat(tests, withContainers, withTimers)
-	case "timers":
-		*light = true
-		flag.Set("test.run", pattern(withTimers))
-	default:
-		fmt.Fprintf(os.Stderr, "-part=%s: want containers, light or timers\n", *part)
+	if err := selectLab(); err != nil {
+		fmt.Fprintln(os.Stderr, "error:", err)
 		os.Exit(2)
-	}
-	if *light {
-		flag.Set("test.skip", pattern(tests))
 	}
 	nodes = *size
 	options.Light, options.Nodes = *light, nodes
@@ -119,6 +65,3 @@ func speakerEnv() []string {
 	}
 	return []string{"HERALD_FAILURE_DETECTION=default", "GOGC=200"}
 }
-
-// pattern returns a pattern for -run and -skip that matches exactly these tests.
-func pattern(names []string) string { return "^(" + strings.Join(names, "|") + ")$" }

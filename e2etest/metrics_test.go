@@ -67,6 +67,7 @@ var ports = map[string]string{metricsdoc.Controller: "7480", metricsdoc.Speaker:
 
 // The reference contains every metric of the running programs, with its type and labels.
 func TestAllMetricsAreDocumented(t *testing.T) {
+	belongsTo(t, lightPart)
 	sample := regexp.MustCompile(`(?m)^(herald_\w+?)(_bucket|_sum|_count)?(?:\{(.*)\})? \S+$`)
 	label := regexp.MustCompile(`(\w+)="`)
 	for program, port := range ports {
@@ -103,6 +104,7 @@ func TestAllMetricsAreDocumented(t *testing.T) {
 
 // With config/metrics-auth, only users with the ClusterRole herald-metrics-reader can read metrics.
 func TestMetricsRequirePermission(t *testing.T) {
+	needsContainers(t, "TokenReviews")
 	manifest, err := exec.CommandContext(t.Context(), "go", "tool", "kustomize", "build", filepath.Join(root, "config", "metrics-auth")).Output()
 	if err != nil {
 		t.Fatal(err)

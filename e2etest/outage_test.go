@@ -15,6 +15,7 @@ import (
 
 // After an outage of the API server, the heartbeats of all nodes are late, and Kubernetes takes their pods for lost. They are not.
 func TestPodsAreReadyAgainAfterAnOutageOfTheAPIServer(t *testing.T) {
+	belongsTo(t, timersPart)
 	if !*light {
 		t.Skip("tests the light lab: run it with -light")
 	}

@@ -116,6 +116,8 @@ func (h *home) waitFor(service string, timeout time.Duration, want ...string) ti
 }
 
 func TestServicesFollowTheProvidersPrefix(t *testing.T) {
+	belongsTo(t, timersPart)
+	t.Parallel()
 	h := newHome(t)
 	if err := install.Herald(t.Context(), h.Lab, h.Kube, root); err != nil {
 		t.Fatal(err)

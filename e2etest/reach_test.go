@@ -18,6 +18,7 @@ var (
 
 // heraldctl test tries more Services than a node tries at once.
 func TestManyServicesAreTested(t *testing.T) {
+	belongsTo(t, lightPart)
 	const name = "tested"
 	ctl, n := heraldctl(t), *testedServices
 	apply(t, append(poolManifest(name, `addresses: ["2001:db8:1::7:0/112"]`), l2Advertisement(name, "")...))

@@ -22,6 +22,7 @@ import (
 
 // The nodes have two networks with a firewall each. Their default routes lead to one of them, and the clients are behind the other one.
 func TestClientsBehindASecondRouterReachServices(t *testing.T) {
+	belongsTo(t, lightPart)
 	if !*light {
 		t.Skip("makes a light lab of its own: run it with -light")
 	}

@@ -79,6 +79,7 @@ func ingressOf(svc *corev1.Service) []corev1.LoadBalancerIngress {
 // Another load balancer serves Services before Herald is installed, and while both run. Herald leaves the status of these
 // Services unchanged and reports the reason.
 func TestOtherControllerKeepsItsServices(t *testing.T) {
+	belongsTo(t, lightPart)
 	const maxWrites = 3 // of Herald to one Service
 	scaleController := func(n int) {
 		t.Helper()

@@ -25,6 +25,7 @@ import (
 
 // Clients on the LAN and behind a router reach a Service over IPv4 and IPv6 with each protocol.
 func TestProtocols(t *testing.T) {
+	belongsTo(t, lightPart)
 	svc := service(t, app.Service{Name: "protocols", Selects: "testapp"})
 	addrs := addresses(svc)
 	if len(addrs) != 2 || !addrs[0].Is4() || !addrs[1].Is6() {
@@ -102,6 +103,7 @@ var protocols = map[string]func(ctx context.Context, from string, a netip.Addr) 
 
 // With externalTrafficPolicy Local, a node with a ready pod announces the address, and the pod sees the client's address.
 func TestPolicyLocalNeedsReadyPod(t *testing.T) {
+	belongsTo(t, lightPart)
 	apply(t, app.Deployment{Name: "local", Replicas: 1}.Manifest())
 	within(t, 30*time.Second, func(ctx context.Context) error {
 		return install.DeploymentReady(ctx, kube, "default", "local")

@@ -16,6 +16,7 @@ import (
 )
 
 func TestAddingAndRemovingAnAddressAffectsNoOther(t *testing.T) {
+	belongsTo(t, lightPart)
 	svc, all := serviceWithThreeAddresses(t, "growing", 83)
 	requestAddresses(t, svc, all[1:])
 	tr := startTraffic(t, all[1:], 10)

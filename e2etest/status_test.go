@@ -63,6 +63,7 @@ func announcementSlices(ctx context.Context, c *herald.Client, node string) ([]v
 
 // Speakers, AnnouncementSlices, conditions and events show what is announced where, and the reason if it is not announced.
 func TestAnnouncementsAreReported(t *testing.T) {
+	belongsTo(t, lightPart)
 	admin := client(t, "")
 	addrs := serviceOn(t, "shown", 79, "n1")
 	if out, err := cluster.Kubectl(t.Context(), "wait", "--for=condition=heraldlb.io/Announced", "--timeout=20s", "service/shown"); err != nil {
@@ -153,6 +154,7 @@ func TestAnnouncementsAreReported(t *testing.T) {
 
 // The Speaker and the AnnouncementSlices of a node are deleted with the Node, and created again with it.
 func TestReportsAreDeletedWithNode(t *testing.T) {
+	belongsTo(t, lightPart)
 	const node = "n3"
 	serviceOn(t, "gone", 82, node)
 	admin := client(t, "")

@@ -25,6 +25,7 @@ import (
 // This test compares steering with an address that one node serves: the throughput of downloads while the bandwidth of each
 // node is limited, and the latency of connections that pass through a second node.
 func TestSteeringThroughputAndLatency(t *testing.T) {
+	belongsTo(t, longPart)
 	if *steeringRounds == 0 {
 		t.Skip("a measurement, which needs an idle machine: set the number of rounds with -steering-rounds")
 	}

@@ -142,6 +142,8 @@ func (l steeredLab) skipWrites(t *testing.T, node string, writes *regexp.Regexp)
 
 // One fault follows the other. After each, the Speaker names it, and the nodes without it serve all clients.
 func TestSteeringStepsBack(t *testing.T) {
+	belongsTo(t, timersPart)
+	t.Parallel()
 	if !*light {
 		t.Skip("makes a light lab of its own: run it with -light")
 	}

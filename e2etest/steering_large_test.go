@@ -21,6 +21,7 @@ import (
 // In a larger cluster, planned changes break no connection, whichever nodes have served the addresses before. With
 // -steering-rounds, the addresses move as often, and more nodes are drained and restarted.
 func TestSteeringInALargerCluster(t *testing.T) {
+	belongsTo(t, largePart)
 	if nodes <= install.SuiteNodes {
 		t.Skip("needs more nodes: set their number with -nodes")
 	}

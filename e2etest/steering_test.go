@@ -196,6 +196,7 @@ var plannedChanges = []plannedChange{
 // With steering, every node serves a part of the connections, and planned changes break none of them, nor those that pods open with the address of
 // their Service.
 func TestSteeringKeepsConnections(t *testing.T) {
+	belongsTo(t, lightPart)
 	needsKubeProxy(t)
 	waitForGossip(t)
 	s := newSteeringSetup(t, v1beta1.DistributionAllNodes, local)

@@ -58,6 +58,7 @@ func waitForNextHops(t *testing.T, a netip.Addr, want ...string) {
 
 // Routers have exactly the nodes as next hops that can serve an address. Restarts of speakers change nothing.
 func TestBGP(t *testing.T) {
+	belongsTo(t, lightPart)
 	apply(t, append([]byte(bgpObjects), bgpPeer(lab.RouterPort, "")...))
 	all := cluster.Nodes()
 	pool := map[string]string{"heraldlb.io/address-pool": "routed"}

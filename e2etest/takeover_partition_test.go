@@ -18,6 +18,7 @@ const partitionLimit = 5 * time.Second
 // The client reaches both sides of a partition, so both sides announce each address. After the partition, one of the two
 // nodes stops, the other one continues, and the client's neighbor table has the right entry.
 func TestOneOwnerAfterPartition(t *testing.T) {
+	belongsTo(t, lightPart)
 	addrs := slices.Concat(serviceOn(t, "minority", 71, "n1"), serviceOn(t, "majority", 72, "n2"))
 	var watchers []*probe.Watcher
 	for _, a := range addrs {

@@ -24,6 +24,7 @@ const podFailoverLimit = 2 * time.Second
 // Herald marks the pods of a dead node as not ready, so that Services stop using them. It does not do so while only the
 // speaker of a node hangs, or while a firewall separates it from the others.
 func TestPodsOfDeadNodeLeaveServices(t *testing.T) {
+	belongsTo(t, containersPart)
 	t.Run("not while only the speaker fails", func(t *testing.T) {
 		checkPods := expectNoPodsMarked(t)
 		freeze(t, "n3/speaker")
@@ -70,6 +71,7 @@ func TestPodsOfDeadNodeLeaveServices(t *testing.T) {
 
 // Pods are marked as not ready while their node is disconnected, and as ready afterwards.
 func TestPodsAreReadyAfterReconnect(t *testing.T) {
+	belongsTo(t, timersPart)
 	const node = "n3"
 	t.Cleanup(func() { restore(t, cluster.Heal, node) })
 	if err := cluster.Cut(t.Context(), node); err != nil {
@@ -177,6 +179,7 @@ func expectNoPodsMarked(t *testing.T) (check func()) {
 // Services keep using the pods of a node that only seems dead. TestPodsOfDeadNodeLeaveServices has the short failures, and
 // TestBusyNodesKeepTheirRoutes busy cores.
 func TestPodsOfLiveNodeStayReady(t *testing.T) {
+	belongsTo(t, longPart)
 	if *busy == 0 {
 		t.Skip("takes long: run it with -busy, as make test-long does")
 	}

@@ -26,6 +26,7 @@ const takeoverLimit = 3 * time.Second
 
 // Other nodes take over the addresses of a dead node. They do not move back when it returns.
 func TestAddressesOfDeadNodeMoveOnce(t *testing.T) {
+	belongsTo(t, lightPart)
 	addrs, others := serviceOn(t, "killed", 69, "n1"), unpinnedServices(t, "bystander", 3)
 	checkTakeover(t, addrs, others, "n1", cluster.Kill)
 	checkReturn(t, addrs, others, "n1", func() {
@@ -36,6 +37,7 @@ func TestAddressesOfDeadNodeMoveOnce(t *testing.T) {
 
 // The addresses of one Service have different owners, so a dead node takes only one of them with it.
 func TestDeadNodeHasOneOfThreeAddresses(t *testing.T) {
+	belongsTo(t, lightPart)
 	_, all := serviceWithThreeAddresses(t, "siblings", 86)
 	var nodes []string
 	within(t, 30*time.Second, func(context.Context) error { // a node that has just returned gets its address later
@@ -54,6 +56,7 @@ func TestDeadNodeHasOneOfThreeAddresses(t *testing.T) {
 
 // The loss of the API server changes no announcement, and nodes still take over the addresses of a dead node.
 func TestTakeoverWithoutAPIServer(t *testing.T) {
+	belongsTo(t, lightPart)
 	addrs, others := serviceOn(t, "no-api", 70, "n2"), unpinnedServices(t, "apart", 3)
 	before := owners(t, others)
 	tr := startTraffic(t, addrs, 10)

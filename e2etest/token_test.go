@@ -51,6 +51,7 @@ func speakerToken(t *testing.T, node string) string {
 
 // The token of a speaker can write only the Speaker and the AnnouncementSlices of its own node.
 func TestSpeakerWritesOnlyItsOwnObjects(t *testing.T) {
+	needsContainers(t, "admission policies")
 	serviceOn(t, "own", 81, "n2") // so that n2 has a slice
 	admin := client(t, "")
 	var other v1beta1.AnnouncementSlice
@@ -115,6 +116,7 @@ func TestSpeakerWritesOnlyItsOwnObjects(t *testing.T) {
 // The tokens of Herald's programs allow exactly the requests in these lists. The test sends every kind of request that the
 // API server offers, without effect.
 func TestTokenPermissions(t *testing.T) {
+	needsContainers(t, "permissions")
 	// Kubernetes allows these to every service account.
 	everyAccount := []string{
 		"get clustertrustbundles.certificates.k8s.io", "list clustertrustbundles.certificates.k8s.io",

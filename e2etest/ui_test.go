@@ -73,6 +73,7 @@ func serveWebPage(t *testing.T, flags ...string) string {
 
 // The owner of an address dies while the web page is open. The page shows the move, and the causes of heraldctl status.
 func TestWebPageShowsMove(t *testing.T) {
+	belongsTo(t, lightPart)
 	addr := addresses(service(t, app.Service{Name: "looked-at", Selects: "testapp"}))[0].String()
 	p := browser.Open(t, serveWebPage(t), 1100, "light")
 	at := fmt.Sprintf(`[...document.querySelectorAll("#addresses tr")].find(r => r.cells[0].innerText === %q)?.cells[2].innerText`, addr)

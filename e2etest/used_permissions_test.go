@@ -113,7 +113,8 @@ func denialAllowed(e *auditv1.Event) bool {
 // Herald's programs use all of their permissions in the tests of this package, and the API server denies none of their
 // requests.
 func TestPermissionsMatchRequests(t *testing.T) {
-	if *part == "" && (flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.skip").Value.String() != "") {
+	needsContainers(t, "permissions, and an audit log")
+	if flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.skip").Value.String() != "" {
 		t.Skip("only all tests together, or their part with containers, use all permissions")
 	}
 	permissions := grantedPermissions(t)

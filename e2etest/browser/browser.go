@@ -17,8 +17,7 @@ import (
 	"heraldlb.io/herald/e2etest/parts"
 )
 
-// timeout ends an action of the browser that hangs. The longest one computes for two seconds, but `make check` runs these tests at
-// low priority beside a cluster, where they get a small part of a core.
+// timeout ends an action of the browser that hangs. The longest one computes for two seconds, and far longer on a busy machine.
 const timeout = 3 * time.Minute
 
 // Page is a page in a browser, which is open until the end of the test.

@@ -16,13 +16,16 @@ import (
 
 	"heraldlb.io/herald/e2etest/dhcp/server"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/wait"
 )
 
 // diagnosisTime is how soon a Service says why it has no lease.
 const diagnosisTime = 30 * time.Second
 
+// The test of this name in internal/dhcp is the quick form, in virtual time.
 func TestSilenceIsExplained(t *testing.T) {
+	long.Only(t)
 	o := newOffice(t, "{maxLeases: 2}", server.Config{Size: 1})
 	explains := func(name, reason, remedy string) {
 		t.Helper()

@@ -18,6 +18,7 @@ import (
 	"heraldlb.io/herald/e2etest/dhcp/server"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/probe"
 	"heraldlb.io/herald/e2etest/wait"
 )
@@ -53,7 +54,7 @@ func TestServiceKeepsItsLease(t *testing.T) {
 		{"the server restarts without its leases", s.forget},
 		{"the same with a server that is not authoritative", func() { s.server.Hesitant = true; s.forget() }},
 		{"the address is reserved", s.reserve},
-		{"the server is away for longer than a lease", s.stayAway},
+		{"the server is away", s.stayAway},
 		{"the API server is away", s.stopAPIServer},
 		{"Herald restarts", s.restartHerald},
 		{"the owner's speaker is frozen", s.freezeOwner},
@@ -228,8 +229,11 @@ func (s *story) stayAway() {
 	s.server.Reserved = nil // so that nothing but the request brings the address back
 	s.server.Stop()
 	s.await("web", 40*time.Second, "NoServer", "keeps "+s.web.addr.String())
-	s.await("web", s.server.Lease, "LeaseExpired", "no DHCP server answers on eth0")
-	s.statusSays("LeaseExpired", "start the server")
+	s.statusSays("NoServer", "start the server")
+	if long.Enabled { // for longer than a lease
+		s.await("web", s.server.Lease, "LeaseExpired", "no DHCP server answers on eth0")
+		s.statusSays("LeaseExpired", "start the server")
+	}
 	s.answers(s.web.addr)
 	wait.Within(s.t, 5*time.Second, func(ctx context.Context) error {
 		return s.Lab.InNet(lab.Client, func() error { return probe.Ping(ctx, s.web.addr) })

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -28,16 +27,7 @@ import (
 
 var kea = flag.Bool("kea", false, "run Kea instead of dnsmasq")
 
-func TestMain(m *testing.M) {
-	lab.Main()
-	flag.Parse()
-	if testing.Short() || os.Getuid() != 0 {
-		fmt.Println("skipped: these tests run clusters in namespaces, which needs root and no -short")
-		return
-	}
-	os.Unsetenv("HERALD_LAB") // several labs run at once
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { install.OwnMain(m) }
 
 // office is a lab with Herald, the test application, a pool with DHCP, and a server that does not run yet.
 type office struct {

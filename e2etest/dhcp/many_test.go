@@ -14,6 +14,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/dhcp/server"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/wait"
 )
 
@@ -21,9 +22,11 @@ func TestManyServicesGetLeasesAtOnce(t *testing.T) {
 	const many = 30
 	o := newOffice(t, "{maxLeases: 30}", server.Config{Renewal: 10 * time.Second})
 	o.check(o.server.Start(t.Context()))
-	bound := o.plainClients(many)
-	o.check(o.server.Forget())
-	o.check(o.server.Start(t.Context()))
+	if long.Enabled {
+		t.Logf("%d plain clients have leases after %.1f s", many, o.plainClients(many).Seconds())
+		o.check(o.server.Forget())
+		o.check(o.server.Start(t.Context()))
+	}
 
 	var names []string
 	for i := range many {
@@ -36,8 +39,7 @@ func TestManyServicesGetLeasesAtOnce(t *testing.T) {
 		s := o.await(name, 2*time.Minute, "Bound", "")
 		macs[s.addr] = s.mac
 	}
-	t.Logf("%d Services have leases after %.1f s; as many plain clients after %.1f s",
-		many, time.Since(began).Seconds(), bound.Seconds())
+	t.Logf("%d Services have leases after %.1f s", many, time.Since(began).Seconds())
 	if len(macs) != many {
 		t.Errorf("they have %d addresses: %v", len(macs), macs)
 	}

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,10 +21,10 @@ import (
 
 	"heraldlb.io/herald/e2etest/histories/plan"
 	"heraldlb.io/herald/e2etest/install"
-	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/long"
 )
 
-// fixedSeeds are played by default, and in CI. Two cores play all four histories at once, in less than two minutes.
+// fixedSeeds are played by default, and in CI.
 var fixedSeeds = []uint64{11, 21}
 
 var (
@@ -59,16 +58,7 @@ func parseSeeds(list string) (seeds []uint64, err error) {
 	return seeds, nil
 }
 
-func TestMain(m *testing.M) {
-	lab.Main()
-	flag.Parse()
-	if testing.Short() || os.Getuid() != 0 {
-		fmt.Println("skipped: these tests run clusters in namespaces, which needs root and no -short")
-		return
-	}
-	os.Unsetenv("HERALD_LAB") // several labs run at a time, and each needs a name of its own
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { install.OwnMain(m) }
 
 // seeds returns the seeds that the flags select.
 func seeds() iter.Seq[uint64] {
@@ -111,6 +101,7 @@ func TestHistories(t *testing.T) {
 			checkKnown(t, h, play(t, root, h))
 		})
 		start(fmt.Sprint("plain-", seed), func(t *testing.T) {
+			long.Only(t) // it shows that the judges ask no more than the plain installation gives
 			for _, v := range play(t, root, h.WithoutContainer()) {
 				t.Error(v)
 			}

@@ -62,18 +62,30 @@ func LabFlags() *lab.Options {
 // Main implements TestMain of a suite. It starts the cluster, runs the tests and stops the cluster. With -short or without root,
 // it skips all tests.
 func Main(m *testing.M, o SuiteOptions) {
-	lab.Main()
-	flag.Parse()
-	if testing.Short() || os.Getuid() != 0 {
-		fmt.Println("skipped: these tests run a cluster in namespaces, which needs root and no -short")
-		return
-	}
+	needLabs()
 	code, err := o.run(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
 		code = 1
 	}
 	os.Exit(code)
+}
+
+// OwnMain implements TestMain for tests that each start a lab with Own. It skips them like Main.
+func OwnMain(m *testing.M) {
+	needLabs()
+	os.Unsetenv("HERALD_LAB") // each lab needs a name of its own
+	os.Exit(m.Run())
+}
+
+// needLabs ends the process if its tests cannot start labs.
+func needLabs() {
+	lab.Main()
+	flag.Parse()
+	if testing.Short() || os.Getuid() != 0 {
+		fmt.Println("skipped: these tests run clusters in namespaces, which needs root and no -short")
+		os.Exit(0)
+	}
 }
 
 func (o SuiteOptions) run(m *testing.M) (code int, err error) {
@@ -181,8 +193,12 @@ func LabName(prefix string) string {
 	return fmt.Sprintf("%s-%06x", prefix, rand.Uint32N(1<<24))
 }
 
-// Program builds a program of the checkout for this machine in Dir, and returns its path.
+// Program builds a program of the checkout for this machine in Dir, and returns its path. If HERALD_BIN is set, it
+// names a directory with programs that are built already, so that no compiler runs beside other tests.
 func (s *Suite) Program(ctx context.Context, pkg string) (string, error) {
+	if built := os.Getenv("HERALD_BIN"); built != "" {
+		return exec.LookPath(filepath.Join(built, filepath.Base(pkg)))
+	}
 	path := filepath.Join(s.Dir, filepath.Base(pkg))
 	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-o", path, pkg)
 	build.Dir = s.Root

@@ -5,13 +5,9 @@ package nettest
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
-	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
@@ -54,19 +50,6 @@ func resetSysctls() error {
 	return nil
 }
 
-// Main is a TestMain that runs the tests on a node. The tested code uses the interfaces and ports of its process, and
-// tests must not use the machine's. First, prepare installs what the tests need; it may be nil. Without root, the tests
-// run on the machine, and NewHost skips them.
-func Main(m *testing.M, prepare func()) {
-	if !Needed() {
-		os.Exit(m.Run())
-	}
-	if prepare != nil {
-		prepare()
-	}
-	os.Exit(Run(os.Stdout, os.Args[1:]...))
-}
-
 // Needed reports whether this process can run the tests on a node and does not yet.
 func Needed() bool { return os.Getenv(onNode) == "" && machine.Privileged() == nil }
 
@@ -76,23 +59,6 @@ func NeedNamespaces(t testing.TB) {
 	if err := machine.Privileged(); err != nil {
 		t.Skip(err)
 	}
-}
-
-// Run runs this program with other arguments on a new node, and returns its exit code. The tests of a node run
-// one at a time, because they share its interfaces, routes and ports.
-func Run(out io.Writer, args ...string) int {
-	runtime.LockOSThread() // Pdeathsig is sent when the thread that started the child ends
-	cmd := exec.Command("/proc/self/exe", append([]string{"-test.parallel=1"}, args...)...)
-	cmd.Env = append(os.Environ(), onNode+"=1")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, out, out
-	// The tests are the first process of a PID namespace, so everything that they start ends with them. Linux gives each
-	// session its share of the processors. In the session of other tests, a router may wait for a second.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
-		fmt.Fprintln(out, "run the tests in a network namespace:", err)
-		return 1
-	}
-	return cmd.ProcessState.ExitCode()
 }
 
 // Host is another machine. It exists until the test ends.

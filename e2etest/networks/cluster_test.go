@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/probe"
 	"heraldlb.io/herald/e2etest/wait"
 )
@@ -32,9 +33,7 @@ type cluster struct {
 
 // TestOnACluster tests several failures on one cluster, one after the other.
 func TestOnACluster(t *testing.T) {
-	if *rounds == 0 {
-		t.Skip("runs a cluster: say how often its links fail with -rounds, as make e2e does")
-	}
+	long.Only(t)
 	c := newCluster(t, 15)
 	for _, s := range []struct {
 		story string

@@ -17,12 +17,13 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/probe"
 	"heraldlb.io/herald/e2etest/wait"
 )
 
-var controlPlaneRounds = flag.Int("control-plane-rounds", 0, "how often each fault happens to each node of a control plane; 0 runs no API servers")
+var controlPlaneRounds = flag.Int("control-plane-rounds", 5, "how often each fault happens to each node of a control plane")
 
 // nodeFault is a fault of a node.
 type nodeFault struct {
@@ -77,9 +78,7 @@ func (p *plane) configured(node, change string) {
 // One node starts alone, with the address before its API server. Two others join it. Then each fault happens to each
 // node.
 func TestOneAddressForTheAPIServers(t *testing.T) {
-	if *controlPlaneRounds == 0 {
-		t.Skip("runs three API servers: set how often their nodes fail with -control-plane-rounds")
-	}
+	long.Only(t)
 	p := newPlane(t)
 	p.build()
 	p.configured("n2", "add")

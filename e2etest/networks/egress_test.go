@@ -105,6 +105,7 @@ func several(n int, f func(i int) error) (failed int) {
 // With the policy Required, a server outside only sees the address of the Service: while other nodes join the first one, and while a node has no speaker.
 // With -lasts=5m, that is longer than the kernel's rules last.
 func TestServerOutsideOnlySeesTheAddressOfTheService(t *testing.T) {
+	t.Parallel()
 	in := setting{nodes: 4, steering: true}
 	s := newScene(t, in)
 	joining := map[string]*corev1.Node{}

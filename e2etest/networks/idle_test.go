@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+
+	"heraldlb.io/herald/e2etest/long"
 )
 
 // mostWakeups are the limits for idle programs, per second. They need about two thirds of that, or less. A timer that fires every
@@ -24,6 +26,7 @@ var mostWakeups = map[string]float64{"speaker": 60, "steering": 25, "controller"
 
 // Other load only adds wake-ups, so the quietest seconds count. After a start, speakers try addresses more often for 40 s.
 func TestIdleProgramsRarelyWakeUp(t *testing.T) {
+	long.Only(t)
 	all := idleCluster(t)
 	maps.Copy(all, idleControlPlane(t))
 	least := map[string]float64{}

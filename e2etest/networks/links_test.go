@@ -78,6 +78,7 @@ func (f failure) happens(v *view, links breakable, node string, connect func()) 
 }
 
 func TestLinksAndSwitchesFail(t *testing.T) {
+	t.Parallel()
 	for _, f := range failures {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()

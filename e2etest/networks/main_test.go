@@ -3,7 +3,7 @@
 //
 // Most tests run without a cluster: the speakers are processes, and the API server is in memory and contains only what
 // the test created. Such a scene starts within seconds, and many run at a time. Tests of connections need a cluster and
-// run with -rounds.
+// the build tag long.
 package networks
 
 import (
@@ -23,7 +23,7 @@ var (
 	// lasts is also how long tests wait for effects after the end of a fault.
 	lasts  = flag.Duration("lasts", 3*time.Second, "how long each fault lasts")
 	idle   = flag.Duration("idle", 0, "for how long idle programs are measured; 0 measures nothing")
-	rounds = flag.Int("rounds", 0, "how often each link and switch of a cluster fails; 0 runs no cluster")
+	rounds = flag.Int("rounds", 20, "how often each link and switch of a cluster fails")
 )
 
 // suite contains the path of the checkout, and a directory for files that is removed after the tests.

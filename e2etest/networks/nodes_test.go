@@ -14,6 +14,7 @@ import (
 
 // Differences between nodes must not prevent them from agreeing on one owner for each address.
 func TestNodesAgreeWhateverTheyAreLike(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name string
 		in   setting

@@ -4,11 +4,9 @@ package nodes
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,15 +23,7 @@ import (
 	"heraldlb.io/herald/internal/kube/leader"
 )
 
-func TestMain(m *testing.M) {
-	lab.Main()
-	if flag.Parse(); os.Getuid() != 0 || testing.Short() {
-		fmt.Println("skipped: these tests run clusters in namespaces, which needs root and no -short")
-		return
-	}
-	os.Unsetenv("HERALD_LAB") // each lab needs a name of its own
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { install.OwnMain(m) }
 
 // site is a lab with Herald, a pool with the addresses of its nodes, and the Service testapp.
 type site struct {

@@ -3,7 +3,7 @@
 // page renders docs/troubleshooting.md from the scripts.
 //
 // All scripts share one cluster. Most run in parallel, and name their objects after themselves. The others follow one by one,
-// because they affect the whole cluster. Each script restores the cluster at its end.
+// because they affect the whole cluster, and need the build tag long. Each script restores the cluster at its end.
 package situations
 
 import (

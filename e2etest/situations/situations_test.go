@@ -7,6 +7,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/situations/page"
 )
 
@@ -33,7 +34,10 @@ func TestSituations(t *testing.T) {
 		uses[s.Name] = locks[s.Uses]
 	}
 	t.Run("parallel", func(t *testing.T) { runScripts(t, parallel, uses, true) })
-	t.Run("serial", func(t *testing.T) { runScripts(t, serial, uses, false) })
+	t.Run("serial", func(t *testing.T) {
+		long.Only(t)
+		runScripts(t, serial, uses, false)
+	})
 }
 
 // runScripts runs scripts, in parallel or one after the other. Scripts with the same mutex in uses never run in parallel.

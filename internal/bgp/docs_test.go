@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/docs/page"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/config"
 )
 
-// watchFor is long in make test-long.
-var watchFor = flag.Duration("watch", time.Second, "for how long routers are watched that must not miss one of 10,000 routes")
+var watchFor = flag.Duration("watch", long.Choose(time.Second, 90*time.Second),
+	"for how long routers are watched that must not miss one of 10,000 routes")
 
 // pageRouter is the configuration of a router in docs/bgp.md, with the BGPPeer that the page shows above it.
 type pageRouter struct {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/wait"
 )
 
@@ -15,9 +16,10 @@ func TestFullTableDoesNotEndTheSession(t *testing.T) { sendsAll(t, "bird") }
 func TestFullTableWithReturnedRoutesDoesNotEndTheSession(t *testing.T) { sendsAll(t, "frr") }
 
 // sendsAll checks a session with a router that sends a full table: the first one in this language on the page, without
-// its filters.
+// its filters. In the quick form, the table and the limit have a tenth of their sizes.
 func sendsAll(t *testing.T, language string) {
-	const table, own = 100_000, 10_000
+	scale := long.Choose(10, 1)
+	table, own := 100_000/scale, 10_000/scale
 	all := pageRouters(t)
 	i := slices.IndexFunc(all, func(r pageRouter) bool { return r.language == language })
 	if i < 0 {
@@ -41,12 +43,13 @@ func sendsAll(t *testing.T, language string) {
 	newBIRD(h.behind([]string{"198.18.0.1/24"}, []string{"198.18.0.2/24"}), upstream(table))
 	r.conf = above + "\n" + r.conf
 	there := r.start(h)
-	wait.For(t, "the router has a full table", func() bool { return there.holds(table) })
+	wait.AtMost(t, testPatience, "the router has a full table", func() bool { return there.holds(table) })
 
 	used := memory(t)
 	s := newSpeaker(t)
+	s.LimitPrefixes(DefaultPrefixLimit / scale)
 	s.Set([]Peer{r.peerOn(t)}, toAll(hostRoutes(own)...))
-	wait.For(t, "the router has sent all", func() bool { return sessionOf(s, "tor").Received >= received })
+	wait.AtMost(t, testPatience, "the router has sent all", func() bool { return sessionOf(s, "tor").Received >= received })
 	missesNone(t, s, there, own)
 	logMemory(t, used)
 	if got := sessionOf(s, "tor"); !got.Crowded() {

@@ -190,7 +190,6 @@ func TestListAddressesCostsOneRequest(t *testing.T) {
 	for i := range pods {
 		l := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: fmt.Sprintf("pod%d", i)}, PeerName: "eth0", PeerNamespace: h.FD()}
 		check(t, netlink.LinkAdd(l))
-		t.Cleanup(func() { check(t, netlink.LinkDel(l)) })
 		there, err := h.NL.LinkByName("eth0")
 		check(t, err)
 		check(t, h.NL.LinkSetName(there, l.Name))

@@ -10,7 +10,10 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/e2etest/parts"
 )
+
+func TestMain(m *testing.M) { nettest.Main(m, func() { parts.FetchRouters(os.Stderr) }) }
 
 // host is another machine.
 type host struct{ *nettest.Host }

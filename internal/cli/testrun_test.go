@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/service"
@@ -98,6 +99,7 @@ func (c *testers) test(t *testing.T, timeout time.Duration) (lines, progress []s
 }
 
 func TestManyAddressesAreTested(t *testing.T) {
+	long.Computes(t)
 	const reached = "reached: answers clients in 10.0.0.0/8"
 	const late = "no result in time: see heraldctl speakers"
 	for _, c := range []struct {

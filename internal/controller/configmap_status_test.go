@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
@@ -407,6 +408,7 @@ func TestStatusOfManyDocumentsFitsIntoConfigMap(t *testing.T) {
 
 // If a configuration just fits into a ConfigMap, its status is several times longer.
 func TestStatusOfManyDocumentsNeedsLittleMemory(t *testing.T) {
+	long.Computes(t)
 	s := documentsStatus{ConfigMap: namedStatus{Name: configName}}
 	for i := range 8000 {
 		c := metav1.Condition{Type: "Accepted", Status: metav1.ConditionTrue, Reason: "Accepted", Message: "The object is accepted", LastTransitionTime: metav1.Now()}

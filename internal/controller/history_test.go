@@ -2,7 +2,6 @@ package controller
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -18,6 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"pgregory.net/rapid"
 
+	"heraldlb.io/herald/e2etest/long"
+	"heraldlb.io/herald/e2etest/property"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/service"
@@ -47,15 +48,8 @@ type herald struct {
 // TestRandomHistoriesWithOtherControllers checks the rules of the package: no address is assigned twice, addresses of other
 // load balancers stay, no Service loses an address because of others, and all writes end.
 func TestRandomHistoriesWithOtherControllers(t *testing.T) {
-	checks := flag.Lookup("rapid.checks")
-	before := checks.Value.String()
-	if before == checks.DefValue {
-		if err := checks.Value.Set("2000"); err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = checks.Value.Set(before) }()
-	}
-	rapid.Check(t, func(t *rapid.T) {
+	long.Computes(t)
+	property.Check(t, 1000, func(t *rapid.T) {
 		c := &twoClasses{T: t, services: map[types.NamespacedName]*corev1.Service{}, now: time.Unix(1000, 0), theirs: map[types.NamespacedName]string{}, settled: map[types.NamespacedName]string{}}
 		for _, class := range []string{"", "example.com/b"} {
 			c.heralds = append(c.heralds, &herald{class: class})

@@ -12,18 +12,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/watchdog"
 )
 
 type testQueue struct {
 	*queue
+	t  *testing.T
 	mu watchdog.Mutex
 }
 
 // queueForTest returns a queue that calls reconcile with the lock held until the test ends.
 func queueForTest(t *testing.T, reconcile func(*testQueue, queueKey)) *testQueue {
-	q := &testQueue{}
+	q := &testQueue{t: t}
 	q.queue = newQueue(&q.mu, log.NewNopLogger(), newQueueMetrics(prometheus.NewRegistry()))
 	ended := make(chan struct{})
 	go func() {
@@ -44,16 +46,14 @@ func queueForTest(t *testing.T, reconcile func(*testQueue, queueKey)) *testQueue
 
 // until waits until so returns true, and returns how long that took.
 func (q *testQueue) until(so func() bool) time.Duration {
+	q.t.Helper()
 	begin := time.Now()
-	for {
+	wait.AtMost(q.t, time.Hour, "the queue has done its work", func() bool {
 		q.mu.Lock()
-		done := so()
-		q.mu.Unlock()
-		if done {
-			return time.Since(begin)
-		}
-		time.Sleep(time.Millisecond)
-	}
+		defer q.mu.Unlock()
+		return so()
+	})
+	return time.Since(begin)
 }
 
 func service1(namespace string, i int) queueKey {

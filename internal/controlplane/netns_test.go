@@ -16,7 +16,6 @@ import (
 	"heraldlb.io/herald/e2etest/wait"
 )
 
-// TestMain runs the tests on a control plane node of their own.
 func TestMain(m *testing.M) {
 	if lo, err := netlink.LinkByName("lo"); err == nil && !nettest.Needed() {
 		_ = netlink.LinkSetUp(lo) // without root, it is up already

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"heraldlb.io/herald/e2etest/property"
 )
 
 func TestBeats(t *testing.T) {
@@ -48,7 +50,7 @@ func TestEpochIsBounded(t *testing.T) {
 
 // All speakers keep the same claim, in whatever order they receive them.
 func TestClaimsConvergeInAnyOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, 100, func(t *rapid.T) {
 		addr := genAddr().Draw(t, "addr")
 		claims := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Claim {
 			return Claim{addr, rapid.SampledFrom([]string{"n1", "n2", "n3"}).Draw(t, "node"), rapid.Uint64Range(1, 4).Draw(t, "epoch")}

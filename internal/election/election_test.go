@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"heraldlb.io/herald/e2etest/property"
 )
 
 func fit(node string) Candidate {
@@ -218,7 +220,7 @@ func TestStandInStays(t *testing.T) {
 
 // An owner without a fault stays, whatever happens to other nodes.
 func TestNothingMovesAnAddressFromAGoodOwner(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, 100, func(t *rapid.T) {
 		cs := rapid.SliceOfNDistinct(genCandidate(), 1, 12, func(c Candidate) string { return c.Node }).Draw(t, "candidates")
 		owner := fit("0wner")
 		owner.Away = rapid.Bool().Draw(t, "away")
@@ -234,7 +236,7 @@ func TestNothingMovesAnAddressFromAGoodOwner(t *testing.T) {
 
 // An address needs a new owner exactly if another node serves it better, and its heirs are the best nodes.
 func TestAddressHasAnHeirIfAnyNodeIsFit(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, 100, func(t *rapid.T) {
 		cs := rapid.SliceOfNDistinct(genCandidate(), 1, 12, func(c Candidate) string { return c.Node }).Draw(t, "candidates")
 		claimant := rapid.SampledFrom(append([]Candidate{{}, {Node: "stranger"}}, cs...)).Draw(t, "claimant").Node
 		r := Judge(cs, claimant, rapid.Bool().Draw(t, "rebalance"))

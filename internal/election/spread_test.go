@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"heraldlb.io/herald/e2etest/property"
 )
 
 // owners has the claimant of each address.
@@ -143,7 +145,7 @@ func TestAddressesThatComeOneByOneAreSpreadEvenly(t *testing.T) {
 
 // Speakers receive claims one by one. Those that are still on their way do not change the heirs of other addresses, so that no two nodes claim one.
 func TestSpreadDoesNotDependOnClaimsOnTheirWay(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, 100, func(t *rapid.T) {
 		all := nodes(rapid.IntRange(2, 6).Draw(t, "nodes"))
 		claims := unclaimed("192.0.2.0", rapid.IntRange(1, 40).Draw(t, "addresses"))
 		as := fit
@@ -170,7 +172,7 @@ func TestSpreadDoesNotDependOnClaimsOnTheirWay(t *testing.T) {
 
 // After any changes, a Spread equals a new one of the last state.
 func TestSpreadEqualsOneFromScratch(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, 100, func(t *rapid.T) {
 		s, last := NewSpread(), map[netip.Addr]Result{}
 		addrs := slices.SortedFunc(maps.Keys(unclaimed("192.0.2.0", 8)), netip.Addr.Compare)
 		for range rapid.IntRange(1, 30).Draw(t, "steps") {

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"heraldlb.io/herald/e2etest/long"
 )
 
 func TestHeartbeatEncoding(t *testing.T) {
@@ -90,6 +92,7 @@ func TestMemberThatOneOtherReachesIsNotLost(t *testing.T) {
 
 // Two members never reach each other, and one more packet is lost.
 func TestNoSinglePacketDecides(t *testing.T) {
+	long.Computes(t)
 	for _, size := range []int{3, 5} {
 		for nth, lost := 0, true; lost; nth++ {
 			synctest.Test(t, func(t *testing.T) {
@@ -118,6 +121,7 @@ func TestNoSinglePacketDecides(t *testing.T) {
 }
 
 func TestFailureDetectionTime(t *testing.T) {
+	long.Computes(t)
 	for _, tc := range []struct {
 		size, die int
 		most      time.Duration

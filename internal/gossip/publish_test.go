@@ -11,6 +11,8 @@ import (
 	"github.com/go-kit/log"
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"heraldlb.io/herald/e2etest/long"
 )
 
 // mesh delivers the messages of some rings in the order that a test chooses.
@@ -101,6 +103,7 @@ func randomHealth(rng *rand.Rand) Health {
 // Members that received the same messages must know the same about each other and themselves. Otherwise one could claim
 // an address that another one denies it.
 func TestMembersConverge(t *testing.T) {
+	long.Computes(t)
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		all := newMesh(3)

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"heraldlb.io/herald/e2etest/long"
 )
 
 var large = flags.Bool("large", false, "simulate the rings whose figures are in docs/performance.md, which takes minutes")
@@ -20,6 +22,7 @@ const (
 
 // The real detector runs on a network that delays and loses packets. The limits are for each member, and the same for all sizes.
 func TestLargeRings(t *testing.T) {
+	long.Computes(t)
 	type ring struct {
 		size   int
 		idle   time.Duration

@@ -1,7 +1,6 @@
 package ipam
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -18,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/property"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/service"
 )
@@ -49,21 +49,8 @@ type history struct {
 // loses one except by its own request or with its pool, or waits although it could be served. Use -rapid.checks and -rapid.seed
 // to change the number of histories or to repeat one.
 func TestRandomHistoriesMatchTheModel(t *testing.T) {
-	given := map[string]bool{}
-	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	for name, value := range map[string]string{"rapid.checks": "10000", "rapid.seed": "1"} {
-		if testing.Short() && name == "rapid.checks" {
-			value = "2500"
-		}
-		if given[name] {
-			continue
-		}
-		if err := flag.Set(name, value); err != nil {
-			t.Fatal(err)
-		}
-	}
 	seen := map[string]bool{}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, 1000, func(t *rapid.T) {
 		h := &history{T: t, a: New(), m: newModel(seen)}
 		h.setPools()
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"heraldlb.io/herald/e2etest/property"
 )
 
 func TestServicesWaitForTheSource(t *testing.T) {
@@ -109,7 +111,7 @@ func TestBypassKeepsTheOrderUnlessAllRequiredFamiliesAreAvailable(t *testing.T) 
 func TestRandomHistoriesWithASource(t *testing.T) {
 	const limit, quota = 4, 3
 	config := fmt.Sprintf("pools lan: dhcp=%d quota=%d; spare: 192.0.2.100-192.0.2.101", limit, quota)
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, 1000, func(r *rapid.T) {
 		a, requests := New(), map[string]string{}
 		do(t, a, config)
 		service := rapid.SampledFrom([]string{"a", "b", "c", "d", "team/e", "team/f", "team/g"})

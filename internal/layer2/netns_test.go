@@ -22,7 +22,6 @@ import (
 	"heraldlb.io/herald/e2etest/wait"
 )
 
-// TestMain runs the tests on a node of their own.
 func TestMain(m *testing.M) {
 	if addrs := os.Getenv(speakerEnv); addrs != "" {
 		speakerMain(strings.Fields(addrs))

@@ -5,7 +5,6 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/go-kit/log"
 	"github.com/vishvananda/netlink"
@@ -14,7 +13,6 @@ import (
 	"heraldlb.io/herald/internal/idle"
 )
 
-// TestMain runs the tests on a node of their own.
 func TestMain(m *testing.M) { nettest.Main(m, nil) }
 
 // watcher is a user of a Monitor. It lists the interfaces only when the Monitor reports a change.
@@ -102,9 +100,6 @@ func route(t *testing.T, ifname, dst, gateway string) *netlink.Route {
 	check(t, err)
 	return &netlink.Route{LinkIndex: linkOf(t, ifname).Attrs().Index, Dst: to, Gw: net.ParseIP(gateway)}
 }
-
-// patience is long enough for a busy machine.
-const patience = time.Minute
 
 func check(t *testing.T, err error) {
 	t.Helper()

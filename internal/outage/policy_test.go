@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"heraldlb.io/herald/e2etest/long"
 )
 
 func TestPolicy(t *testing.T) {
@@ -70,6 +72,7 @@ func (m *machine) start() {
 // Nodes and their networks fail at random. Pods are marked only on nodes that are unreachable without a sign of life,
 // never on many at the same time, and no pod remains marked when all nodes work again.
 func TestRandomHistoriesOfFailures(t *testing.T) {
+	long.Computes(t)
 	marks := 0
 	for seed := range uint64(3000) {
 		random := rand.New(rand.NewPCG(seed, 0))

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -125,6 +126,7 @@ func TestFaultsAndTheirEndAreKnownWithinSeconds(t *testing.T) {
 }
 
 func TestManyAddressesAreTriedSlowly(t *testing.T) {
+	long.Computes(t)
 	synctest.Test(t, func(t *testing.T) {
 		p, l, wish := newFake(2000)
 		go p.Run(t.Context())

@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"pgregory.net/rapid"
+
+	"heraldlb.io/herald/e2etest/property"
 )
 
 func readMessage(reason Reason, message string) Allocation {
@@ -109,7 +111,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	families := rapid.SampledFrom([]func(string) Held{held4, held6})
 	pools := rapid.SampledFrom([]string{"lan", "and", "from", "pool", "keeps", "192.0.2.9"})
 	names := rapid.SampledFrom([]string{"heraldlb.io/address", "heraldlb.io/keeps", "purelb.io/addresses"})
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, 100, func(t *rapid.T) {
 		var want Allocation
 		for _, held := range rapid.SliceOfN(families, 0, 3).Draw(t, "families") {
 			want.Addresses = append(want.Addresses, held(pools.Draw(t, "pool")))

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kube"
@@ -119,7 +120,7 @@ func (f *fleet) costs(what func()) int {
 
 // Only a few speakers report a node, not all of them.
 func TestFewSpeakersReportANode(t *testing.T) {
-	for _, n := range []int{3, 50, 200} {
+	for _, n := range []int{3, long.Choose(50, 200)} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, n)

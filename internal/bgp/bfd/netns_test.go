@@ -21,7 +21,6 @@ import (
 	"heraldlb.io/herald/e2etest/wait"
 )
 
-// TestMain runs the tests on a node of their own.
 func TestMain(m *testing.M) {
 	nettest.Main(m, func() { parts.FetchRouters(os.Stderr) })
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"heraldlb.io/herald/e2etest/long"
 )
 
 func TestValidateIgnoresObjectsOfOtherProjects(t *testing.T) {
@@ -65,6 +67,7 @@ func TestPoolMayContainAWholeSubnet(t *testing.T) {
 }
 
 func TestFilesThatAreTooLargeAreNotParsed(t *testing.T) {
+	long.Computes(t)
 	pools := strings.Repeat("---\napiVersion: heraldlb.io/v1beta1\nkind: IPAddressPool\n# "+strings.Repeat("x", 1<<20)+"\n", 5)
 	faults := Validate(map[string]string{"pools.yaml": pools + "---\n{this is no YAML", "web.yaml": "apiVersion: v1\nkind: Service\nmetadata: {name: web}\n"})
 	if len(faults) != 1 || faults[0].File != "pools.yaml" || !strings.Contains(faults[0].Message, "the limit is 4194304") {

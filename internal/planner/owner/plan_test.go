@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/property"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/election"
@@ -288,7 +289,7 @@ func TestPlanDependsOnlyOnTheLastState(t *testing.T) {
 	}
 	addrs := []string{"192.0.2.1", "192.0.2.2", "198.51.100.1", "203.0.113.1"}
 	names := []string{"n1", "n2", "n3"}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, 100, func(t *rapid.T) {
 		p := newNode("n1")
 		var c *config.Config
 		var nodes map[string]cluster.Node

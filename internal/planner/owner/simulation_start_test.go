@@ -6,6 +6,8 @@ import (
 	"maps"
 	"testing"
 	"time"
+
+	"heraldlb.io/herald/e2etest/long"
 )
 
 // run runs all events. It returns the owner of each address at the end, as the first node sees it.
@@ -35,7 +37,7 @@ func (w *simWorld) addresses(n int) {
 
 // When all speakers are deleted at once, none of them remembers the claims. The connections continue through the same nodes.
 func TestRestartedSpeakersResumeTheirAddresses(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range long.Choose[uint64](30, 100) {
 		w := newSimWorld(seed+1, true)
 		if w.config().L2Advertisements[0].AllNodes {
 			continue // it gets its share all the same
@@ -69,10 +71,7 @@ func TestRestartedSpeakersResumeTheirAddresses(t *testing.T) {
 // All speakers of a cluster start at about the same time, as after a power cut, or many join a few that have been there, and find new
 // Services: whoever is ready first must not have all addresses, which nobody would take from it again.
 func TestSpeakersThatStartTogetherShareTheAddresses(t *testing.T) {
-	histories := min(*simulationHistories, 100)
-	if testing.Short() {
-		histories = min(histories, 50)
-	}
+	histories := long.Choose(30, 100)
 	worst := 0.0
 	for seed := range uint64(histories) {
 		w := newSimWorld(seed+1, true)

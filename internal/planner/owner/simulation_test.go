@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"heraldlb.io/herald/e2etest/long"
 )
 
 // The simulation runs the planners of several speakers, which are what decides in production too, on a network, an API
@@ -22,7 +24,7 @@ import (
 //	go test ./internal/planner/owner -run Simulation -simulation.seed 4711
 var (
 	simulationSeed      = flag.Uint64("simulation.seed", 0, "run this one history and print it")
-	simulationHistories = flag.Int("simulation.histories", simHistories, "how many histories to run")
+	simulationHistories = flag.Int("simulation.histories", long.Choose(500, 50_000), "how many histories to run")
 )
 
 func TestSimulation(t *testing.T) {
@@ -35,9 +37,6 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	n := *simulationHistories
-	if testing.Short() {
-		n = min(n, 200)
-	}
 	var next, events, moves atomic.Uint64
 	var mu sync.Mutex
 	var double, gap time.Duration

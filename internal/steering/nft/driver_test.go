@@ -34,10 +34,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if os.Getuid() == 0 {
-		parts.InstallForTests(parts.NFT, parts.IPTables)
-	}
-	os.Exit(m.Run())
+	nettest.Main(m, func() { parts.InstallForTests(parts.NFT, parts.IPTables) })
 }
 
 // wholeTest is how long rules last in tests that do not renew them. On a busy machine, a test can take minutes.

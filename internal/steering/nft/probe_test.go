@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -91,24 +92,27 @@ func TestFirewallOnTheLoopbackInterfaceIsFound(t *testing.T) {
 }
 
 func TestKernelThatSkipsAWriteIsFound(t *testing.T) {
+	var cases sync.WaitGroup // each has its own hosts, and waits for probes that are lost
+	defer cases.Wait()
 	for name, writes := range map[string]*regexp.Regexp{
 		"TTL":             nettest.TTLWrites,
 		"hop limit":       regexp.MustCompile(`ip6 hoplimit set \d+`),
 		"source MAC":      regexp.MustCompile(`@ll,48,48 set \S+`),
 		"destination MAC": regexp.MustCompile(`@ll,0,48 set \S+`),
 	} {
-		for _, endsRule := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, the rule ends there: %t", name, endsRule), func(t *testing.T) {
-				t.Parallel()
-				c := newCluster(t)
-				c.steers()
-				c.in("n2", func() error { return skipWrites(writes, endsRule) })
-				if got := c.probe("n2").Fault; got.Reason != v1beta1.ReasonKernelSkipsWrites {
-					t.Errorf("the probes show %+v", got)
-				}
-				c.probesReturn("with this node as the first neighbor", "n1")
-			})
-		}
+		cases.Go(func() {
+			for _, endsRule := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, the rule ends there: %t", name, endsRule), func(t *testing.T) {
+					c := newCluster(t)
+					c.steers()
+					c.in("n2", func() error { return skipWrites(writes, endsRule) })
+					if got := c.probe("n2").Fault; got.Reason != v1beta1.ReasonKernelSkipsWrites {
+						t.Errorf("the probes show %+v", got)
+					}
+					c.probesReturn("with this node as the first neighbor", "n1")
+				})
+			}
+		})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/internal/netfilter"
 	"heraldlb.io/herald/internal/ruleset"
 	"heraldlb.io/herald/internal/steering"
@@ -97,7 +98,7 @@ func TestUpdateEqualsAFreshStart(t *testing.T) {
 	d := dice{rand.New(rand.NewPCG(1, 2))}
 	updated, restarted, fresh := newHost(t), newHost(t), newHost(t)
 	var applier netfilter.Applier
-	for round := range 40 {
+	for round := range long.Choose(20, 400) {
 		tables := d.tables()
 		updated.apply(&applier, tables)
 		restarted.apply(&netfilter.Applier{}, tables)

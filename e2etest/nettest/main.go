@@ -1,38 +1,41 @@
-package bgp
+package nettest
 
 import (
 	"bytes"
 	"cmp"
 	"flag"
 	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
-
-	"heraldlb.io/herald/e2etest/nettest"
-	"heraldlb.io/herald/e2etest/parts"
 )
 
-// atOnce is the number of tests that run at the same time. They mostly wait.
-const atOnce = 5
-
-// TestMain runs each test on a node of its own, where it can use any interface name, subnet and port.
-func TestMain(m *testing.M) {
-	if !nettest.Needed() {
+// Main is a TestMain that runs each test on a node of its own, as many at a time as -parallel allows. The tested code uses
+// the interfaces and ports of its process, and tests must not use the machine's. First, prepare installs what the tests
+// need; it may be nil. Without root, the tests run on the machine, and NewHost skips them.
+func Main(m *testing.M, prepare func()) {
+	if !Needed() {
 		os.Exit(m.Run())
 	}
 	flag.Parse()
-	parts.FetchRouters(os.Stderr)
+	if prepare != nil {
+		prepare()
+	}
 	var listed bytes.Buffer
-	code := nettest.Run(&listed, "-test.list="+cmp.Or(given("run"), "."))
+	code := run(&listed, "-test.list="+cmp.Or(given("run"), "."))
 	tests := slices.DeleteFunc(strings.Fields(listed.String()), leftOut)
 	// Profiles, subtests, benchmarks and fuzz targets require a single process.
 	if code != 0 || len(tests) < 2 || strings.ContainsAny(given("run"), "/") || given("coverprofile")+given("bench")+given("fuzz")+given("list") != "" {
-		os.Exit(nettest.Run(os.Stdout, os.Args[1:]...))
+		os.Exit(run(os.Stdout, os.Args[1:]...))
 	}
 	if err := runEach(tests); err != nil {
 		fmt.Println(err)
@@ -52,7 +55,8 @@ func leftOut(name string) bool {
 // runEach runs each test on a new node, and prints its output when it has ended.
 func runEach(tests []string) error {
 	var all errgroup.Group
-	all.SetLimit(atOnce)
+	atOnce, _ := strconv.Atoi(given("parallel")) // the flag is a number
+	all.SetLimit(max(atOnce, 1))
 	var logs []string
 	for _, test := range tests {
 		args := append(slices.Clone(os.Args[1:]), "-test.run=^"+test+"$") // the last value of a flag counts
@@ -62,7 +66,7 @@ func runEach(tests []string) error {
 		}
 		all.Go(func() error {
 			var output bytes.Buffer
-			code := nettest.Run(&output, args...)
+			code := run(&output, args...)
 			fmt.Print(output.String())
 			if code != 0 {
 				return fmt.Errorf("%s ended with exit code %d", test, code)
@@ -90,4 +94,21 @@ func mergeLogs(file string, logs []string) error {
 		merged = append(merged, part...)
 	}
 	return os.WriteFile(file, merged, 0o666)
+}
+
+// run runs this program with other arguments on a new node, and returns its exit code. The tests of a node run
+// one at a time, because they share its interfaces, routes and ports.
+func run(out io.Writer, args ...string) int {
+	runtime.LockOSThread() // Pdeathsig is sent when the thread that started the child ends
+	cmd := exec.Command("/proc/self/exe", append(slices.Clip(args), "-test.parallel=1")...)
+	cmd.Env = append(os.Environ(), onNode+"=1")
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, out, out
+	// The tests are the first process of a PID namespace, so everything that they start ends with them. Linux gives each
+	// session its share of the processors. In the session of other tests, a router may wait for a second.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
+		fmt.Fprintln(out, "run the tests in a network namespace:", err)
+		return 1
+	}
+	return cmd.ProcessState.ExitCode()
 }

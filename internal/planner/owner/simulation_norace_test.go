@@ -1,5 +1,0 @@
-//go:build !race
-
-package owner
-
-const simHistories = 3000
