@@ -3,6 +3,7 @@ package speaker
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/netip"
 	"os"
@@ -35,6 +36,7 @@ type diagnosisPart struct {
 	basePart
 	pods    func(context.Context, types.NamespacedName) ([]kube.Pod, error) // of a Service
 	answers func(within time.Duration, ports ...netip.AddrPort) bool
+	files   fs.FS // the root directory, for the settings of the kernel
 
 	failing map[types.NamespacedName]time.Time // when each was last diagnosed; zero for never
 	busy    bool
@@ -54,7 +56,7 @@ type finding struct {
 
 func newDiagnosis(base basePart, c Config) *diagnosisPart {
 	base.published.causes = map[types.NamespacedName]reasons{}
-	return &diagnosisPart{basePart: base, pods: c.Pods, answers: c.Answers,
+	return &diagnosisPart{basePart: base, pods: c.Pods, answers: c.Answers, files: os.DirFS("/"),
 		failing: map[types.NamespacedName]time.Time{}, done: make(chan struct{}, 1)}
 }
 
@@ -99,7 +101,7 @@ func (d *diagnosisPart) update(c *changes) time.Time {
 		return again
 	}
 	d.failing[next] = c.now
-	ours := d.leadToPods()
+	ours := d.arriving()
 	if !slices.ContainsFunc(d.state.Services[next].Held, func(h service.Held) bool { _, is := ours[h.Addr]; return is }) {
 		return c.now.Add(diagnoseEvery / 10) // another node announces it
 	}
@@ -142,10 +144,10 @@ func (d *diagnosisPart) diagnose(key types.NamespacedName, through passage) (why
 	}
 	const format = "%s of node %s is a bridge whose packets also pass the IP firewall: set net.bridge.%s to 0"
 	for _, name := range through.entries {
-		if filtersBridge(name, "iptables") {
+		if filtersBridge(d.files, name, "iptables") {
 			why.v4 = fmt.Sprintf(format, name, d.node, "bridge-nf-call-iptables")
 		}
-		if filtersBridge(name, "ip6tables") {
+		if filtersBridge(d.files, name, "ip6tables") {
 			why.v6 = fmt.Sprintf(format, name, d.node, "bridge-nf-call-ip6tables")
 		}
 	}
@@ -191,9 +193,9 @@ func (d *diagnosisPart) unreachablePods(key types.NamespacedName, through passag
 }
 
 // filtersBridge reports whether an interface is a bridge whose packets the kernel also passes to an IP firewall, iptables or ip6tables.
-func filtersBridge(name, firewall string) bool {
-	for _, file := range []string{"/sys/class/net/" + name + "/bridge/nf_call_" + firewall, "/proc/sys/net/bridge/bridge-nf-call-" + firewall} {
-		on, err := os.ReadFile(file)
+func filtersBridge(root fs.FS, name, firewall string) bool {
+	for _, file := range []string{"sys/class/net/" + name + "/bridge/nf_call_" + firewall, "proc/sys/net/bridge/bridge-nf-call-" + firewall} {
+		on, err := fs.ReadFile(root, file)
 		if err != nil {
 			return false // it is no bridge, or the kernel cannot do this
 		}

@@ -215,7 +215,7 @@ func filteredGuests(interfaces []string) string {
 	for _, name := range interfaces {
 		ports, _ := os.ReadDir("/sys/class/net/" + name + "/brif") // only a bridge has ports
 		for _, firewall := range []string{"iptables", "ip6tables"} {
-			if len(ports) > 1 && filtersBridge(name, firewall) { // one port is the uplink
+			if len(ports) > 1 && filtersBridge(os.DirFS("/"), name, firewall) { // one port is the uplink
 				return fmt.Sprintf("guests on the bridge %s do not reach Services with externalTrafficPolicy Local "+
 					"that have no pod on this node, because net.bridge.bridge-nf-call-%s is 1", name, firewall)
 			}

@@ -44,6 +44,8 @@ type fakeRing struct {
 	claims  map[netip.Addr]gossip.Claim
 	heard   []gossip.Claim
 	changed chan struct{}
+
+	pathDown bool // as after SetServicePath
 }
 
 func (r *fakeRing) Recheck() {
@@ -56,6 +58,7 @@ func (r *fakeRing) Want(p []gossip.Peer) { r.mu.Lock(); defer r.mu.Unlock(); r.w
 func (r *fakeRing) SetHealth(h gossip.Health) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	h.ServicePathDown = h.ServicePathDown || r.pathDown
 	r.health = h
 }
 func (r *fakeRing) Members() []gossip.Member {

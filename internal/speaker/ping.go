@@ -48,10 +48,15 @@ func (p *pingPart) update(c *changes) time.Time {
 // leadToPods returns the addresses with which clients reach a pod through this node: those that it announces, because it does so only for Services with
 // endpoints. If its service path is down, there are none.
 func (s *shared) leadToPods() map[netip.Addr]struct{} {
-	out := map[netip.Addr]struct{}{}
 	if s.state.Members[s.node].Health.ServicePathDown {
-		return out
+		return map[netip.Addr]struct{}{}
 	}
+	return s.arriving()
+}
+
+// arriving returns the addresses whose traffic this node attracts.
+func (s *shared) arriving() map[netip.Addr]struct{} {
+	out := map[netip.Addr]struct{}{}
 	for addr, scope := range s.owner.Announced() {
 		if !scope.IsStandIn() { // else clients use the MAC of the owner, which gets their pings
 			out[addr] = struct{}{}
