@@ -70,20 +70,23 @@ func (n *network) power(ctx context.Context, host string, on bool) error {
 	return n.change(ctx, host, func(link) {})
 }
 
-// setPorts sets the carrier of links.
+// setPorts sets the carrier of links. The management network loses it first. Otherwise, a node that loses all its links
+// could still tell some of the others about the first one.
 func (n *network) setPorts(links []link) error {
 	sw, err := n.handle(Switch)
 	if err != nil {
 		return err
 	}
 	defer sw.Close()
-	for _, l := range links {
+	down := func(l link) bool { return n.cut[l.port] || n.off[l.host] }
+	first := slices.DeleteFunc(slices.Clone(links), func(l link) bool { return l.bridge != Management || !down(l) })
+	for _, l := range append(first, links...) {
 		port, err := sw.LinkByName(l.port)
 		if err != nil {
 			return fmt.Errorf("switch port %s: %w", l.port, err)
 		}
 		set := sw.LinkSetUp
-		if n.cut[l.port] || n.off[l.host] {
+		if down(l) {
 			set = sw.LinkSetDown
 		}
 		if err := set(port); err != nil {
