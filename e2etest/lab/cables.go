@@ -7,6 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
 	"heraldlb.io/herald/e2etest/lab/namespace"
 )
 
@@ -73,27 +77,57 @@ func (n *network) power(ctx context.Context, host string, on bool) error {
 // setPorts sets the carrier of links. The management network loses it first. Otherwise, a node that loses all its links
 // could still tell some of the others about the first one.
 func (n *network) setPorts(links []link) error {
-	sw, err := n.handle(Switch)
-	if err != nil {
-		return err
+	var up, downFirst, down []string
+	for _, l := range links {
+		switch {
+		case !n.cut[l.port] && !n.off[l.host]:
+			up = append(up, l.port)
+		case l.bridge == Management:
+			downFirst = append(downFirst, l.port)
+		default:
+			down = append(down, l.port)
+		}
 	}
-	defer sw.Close()
-	down := func(l link) bool { return n.cut[l.port] || n.off[l.host] }
-	first := slices.DeleteFunc(slices.Clone(links), func(l link) bool { return l.bridge != Management || !down(l) })
-	for _, l := range append(first, links...) {
-		port, err := sw.LinkByName(l.port)
+	return n.inside(Switch, func() error {
+		var requests []*nl.NetlinkRequest
+		for _, step := range []struct {
+			ports []string
+			flags uint32
+		}{{downFirst, 0}, {down, 0}, {up, unix.IFF_UP}} {
+			r, err := n.groupRequest(step.ports, step.flags)
+			if err != nil {
+				return err
+			}
+			requests = append(requests, r)
+		}
+		for _, r := range requests {
+			if _, err := r.Execute(unix.NETLINK_ROUTE, 0); err != nil {
+				return fmt.Errorf("set the carrier of switch ports: %w", err)
+			}
+		}
+		return nil
+	})
+}
+
+// groupRequest puts ports into a new group of interfaces, and returns a request that sets or clears IFF_UP for all of them.
+// With a request for each port, a busy machine would power up a switch over a second.
+func (n *network) groupRequest(ports []string, flags uint32) (*nl.NetlinkRequest, error) {
+	n.linkGroup++
+	for _, name := range ports {
+		port, err := netlink.LinkByName(name)
+		if err == nil {
+			err = netlink.LinkSetGroup(port, n.linkGroup)
+		}
 		if err != nil {
-			return fmt.Errorf("switch port %s: %w", l.port, err)
-		}
-		set := sw.LinkSetUp
-		if down(l) {
-			set = sw.LinkSetDown
-		}
-		if err := set(port); err != nil {
-			return fmt.Errorf("switch port %s: %w", l.port, err)
+			return nil, fmt.Errorf("switch port %s: %w", name, err)
 		}
 	}
-	return nil
+	change := nl.NewIfInfomsg(unix.AF_UNSPEC)
+	change.Change, change.Flags = unix.IFF_UP, flags
+	r := nl.NewNetlinkRequest(unix.RTM_NEWLINK, unix.NLM_F_ACK)
+	r.AddData(change)
+	r.AddData(nl.NewRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(uint32(n.linkGroup))))
+	return r, nil
 }
 
 // setPartition replaces the partition; without groups, it ends it.
