@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/long"
 )
 
 // failure is a fault of links.
@@ -91,7 +92,7 @@ func TestLinksAndSwitchesFail(t *testing.T) {
 // The ring needs up to 0.3 s to give a node up, and a question for an address 0.5 s more. Other load only adds time, so the best of
 // some attempts counts.
 func TestDeadOwnerIsReplacedWithoutAQuestionForItsAddresses(t *testing.T) {
-	t.Parallel()
+	long.Only(t)
 	const most = 550 * time.Millisecond
 	s := startScene(t, setting{})
 	var gaps []time.Duration
