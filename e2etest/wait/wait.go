@@ -58,8 +58,11 @@ func AtMost(t testing.TB, limit time.Duration, what string, condition func() boo
 	})
 }
 
-// For is AtMost with a limit that is enough on a busy machine.
+// Patience is a limit that is enough on a busy machine.
+const Patience = 30 * time.Second
+
+// For is AtMost with the limit Patience.
 func For(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	AtMost(t, 30*time.Second, what, condition)
+	AtMost(t, Patience, what, condition)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/bgp/bfd"
@@ -84,5 +85,20 @@ bfd
 	has(t, b.route, "203.0.113.1/32")
 	if got := sessionOf(s, "bird").LastError; !strings.Contains(got, "BFD") {
 		t.Errorf("the reason for the end of the session is %q", got)
+	}
+}
+
+func TestPeerKeepsItsBFDMetricsAtAnotherAddress(t *testing.T) {
+	newHost(t, "up0", nodeAddresses, routerAddresses)
+	s, reg := newSpeaker(t), prometheus.NewRegistry()
+	m, err := bfd.New(log.NewNopLogger(), reg, s.PathChanged)
+	check(t, err)
+	t.Cleanup(func() { check(t, m.Close()) })
+	s.Watch(m)
+	for _, address := range []string{"192.0.2.1", "192.0.2.2", "192.0.2.1"} {
+		s.Set(peersOf(t, "tor {peerAddress: "+address+", myASN: 64512, peerASN: 64513, bfdProfile: steady}"), nil)
+		if n := testutil.CollectAndCount(reg, "herald_bfd_session_up"); n != 1 {
+			t.Errorf("with the peer at %s, the metrics show %d BFD sessions, want 1", address, n)
+		}
 	}
 }

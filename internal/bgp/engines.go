@@ -48,17 +48,15 @@ func assignEngines(peers []locatedPeer, previous map[string]engineKey, keptFor f
 //  1. Policies come before paths, because GoBGP does not send a path again when its policy changes.
 //  2. Paths come before peers, so that a new peer receives all routes at once.
 //  3. Peers are removed from all engines before they are added to others.
-//  4. BFD sessions end after BGP sessions. A router that learns of the end of BFD first may keep the routes.
 func (s *Speaker) reconcile(changes []pathChange) {
-	if len(s.engines) == 0 && len(s.peers) == 0 {
+	if len(s.engines) == 0 && len(s.peers) == 0 && len(s.paths) == 0 {
 		return
 	}
 	peers := s.sessions.locate(s.peers, nodeNetwork{
 		addresses: sync.OnceValues(listAddresses), // few peers need them
 		index:     interfaceIndex, route: sourceTo, router: s.finder.Router, gateways: netmon.Gateways,
 	})
-	wanted := bfdSessions(peers)
-	s.setBFDSessions(wanted, s.bfdSessions)
+	s.setBFDSessions(peers)
 	peers = s.awaitBFD(peers)
 	s.assigned = assignEngines(peers, s.assigned, s.keptFor)
 	served := map[engineKey][]locatedPeer{}
@@ -81,8 +79,6 @@ func (s *Speaker) reconcile(changes []pathChange) {
 		}
 		s.restartOnError(key, e.removeOthers(served[key]))
 	}
-	s.setBFDSessions(wanted, nil)
-	s.bfdSessions = wanted
 	for key, e := range s.engines {
 		s.restartOnError(key, e.setPeers(served[key], s.restarted))
 	}

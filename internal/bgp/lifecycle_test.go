@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/nettest"
@@ -278,7 +279,12 @@ func TestRoutesRemainDuringARestartWithBFD(t *testing.T) {
 			t.Errorf("%s: the route was missing %d of %d times over the restart", router, missing, looks)
 		}
 	}
-	s.change(peers[2:], nil) // a removed peer is not restarted
+	// A removed peer is not restarted, even if TCP has to repeat the notification.
+	loss := netlink.NewRule()
+	loss.Type, loss.IPProto = unix.RTN_BLACKHOLE, unix.IPPROTO_TCP
+	check(t, netlink.RuleAdd(loss))
+	s.change(peers[2:], nil)
+	check(t, netlink.RuleDel(loss))
 	hasNot(t, kept.bird.route, "203.0.113.1/32")
 	hasNot(t, kept.frr.route, "203.0.113.1/32")
 	s.Leave(t.Context(), Restart, 0)

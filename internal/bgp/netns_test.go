@@ -72,8 +72,8 @@ func (h *host) run(command []string) (stop func()) {
 	return stop
 }
 
-// testPatience limits each wait. It is long enough for a busy machine, and for a second refusalProbe, which follows
-// after a minute.
+// testPatience limits the long waits. It is enough for a full table on a busy machine, and for a second refusalProbe,
+// which follows after a minute.
 const testPatience = 2 * time.Minute
 
 func check(t testing.TB, err error) {

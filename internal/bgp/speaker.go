@@ -10,7 +10,6 @@ import (
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"heraldlb.io/herald/internal/bgp/bfd"
 	"heraldlb.io/herald/internal/bgp/unnumbered"
 )
 
@@ -26,14 +25,14 @@ type Speaker struct {
 
 	watcher Watcher // nil without BFD
 
-	mu          sync.Mutex // guards the fields below; held during calls into GoBGP, which no peer can delay
-	routerID    netip.Addr // the node's own, or the last one that a peer configured
-	engines     map[engineKey]*engine
-	assigned    map[string]engineKey // by the peer's name
-	left        bool
-	started     bool // Set was called
-	peers       []Peer
-	bfdSessions []bfd.Session // as last passed to watcher
+	mu       sync.Mutex // guards the fields below; held during calls into GoBGP, which no peer can delay
+	routerID netip.Addr // the node's own, or the last one that a peer configured
+	engines  map[engineKey]*engine
+	assigned map[string]engineKey // by the peer's name
+	left     bool
+	started  bool // Set was called
+	peers    []Peer
+	paths    []watchedPath
 	// restarted holds the peers whose routers may still keep the routes of the previous process or engine, and since
 	// when. Peers that are configured later are not in it.
 	restarted map[string]time.Time

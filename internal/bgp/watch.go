@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/osrg/gobgp/v4/api"
 
@@ -24,16 +25,41 @@ func (s *Speaker) Watch(w Watcher) {
 	s.watcher = w
 }
 
-// setBFDSessions passes the wanted BFD sessions to the watcher, and previous ones whose peers have no other.
-func (s *Speaker) setBFDSessions(paths, before []bfd.Session) {
+// bfdLinger is how long BFD continues at least with a peer that is gone. A router that learns of the end of BFD before it
+// has read the notification takes that for a restart, and keeps the routes. It may be busy, or TCP may lose a segment.
+const bfdLinger = 3 * time.Second
+
+// watchedPath is a BFD session that the watcher runs.
+type watchedPath struct {
+	bfd.Session
+	gone time.Time // since when no peer has its address; otherwise zero
+}
+
+// setBFDSessions passes the BFD sessions of these peers to the watcher, and those that linger.
+func (s *Speaker) setBFDSessions(peers []locatedPeer) {
 	if s.watcher == nil {
 		return
 	}
-	all := slices.Clone(paths)
-	for _, old := range before {
-		if !slices.ContainsFunc(paths, func(p bfd.Session) bool { return p.Peer == old.Peer }) {
-			all = append(all, old)
+	now := s.sessions.now()
+	var paths []watchedPath
+	for _, old := range s.paths {
+		if slices.ContainsFunc(peers, func(p locatedPeer) bool { return p.at.address == old.Peer }) {
+			continue
 		}
+		if old.gone.IsZero() {
+			old.gone, old.Name = now, "" // a session later in the list may take over the name
+		}
+		if now.Sub(old.gone) < bfdLinger {
+			paths = append(paths, old)
+		}
+	}
+	for _, wanted := range bfdSessions(peers) {
+		paths = append(paths, watchedPath{Session: wanted})
+	}
+	s.paths = paths
+	var all []bfd.Session
+	for _, p := range paths {
+		all = append(all, p.Session)
 	}
 	s.watcher.Set(all)
 }

@@ -61,10 +61,11 @@ protocol bgp tor { local 192.0.2.1 as 64513; neighbor 192.0.2.11 as 64512; passi
 		return sessionOf(s, "tor").LastError == "BFD found the path to the router broken: control detection time expired"
 	})
 	has(t, b.route, "203.0.113.1/32")
-	s.change(peers[:1], nil)
-	if len(w.sessions) != 0 {
-		t.Errorf("BFD sessions are left: %+v", w.sessions)
-	}
+	s.change(nil, nil)
+	wait.For(t, "no BFD session is left", func() bool {
+		s.resync()
+		return len(w.sessions) == 0
+	})
 }
 
 func TestEachChangeIsOneMessage(t *testing.T) {

@@ -127,7 +127,7 @@ func number(n uint32) config.Optional { return config.Optional{Value: n, Set: tr
 
 func has(t *testing.T, route func(string) string, prefix string, wanted ...string) {
 	t.Helper()
-	wait.Within(t, testPatience, func(context.Context) error {
+	wait.Within(t, wait.Patience, func(context.Context) error {
 		got := route(prefix)
 		if got == "" || slices.ContainsFunc(wanted, func(w string) bool { return !strings.Contains(got, w) }) {
 			return fmt.Errorf("want %s with %q; the router has: %s", prefix, wanted, got)

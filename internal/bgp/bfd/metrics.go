@@ -44,6 +44,9 @@ type peerMetrics struct {
 }
 
 func (m *metrics) of(peer string) peerMetrics {
+	if peer == "" {
+		defer m.forget(peer)
+	}
 	return peerMetrics{
 		up: m.up.WithLabelValues(peer), detection: m.detection.WithLabelValues(peer), failures: m.failures.WithLabelValues(peer),
 		sent: m.sent.WithLabelValues(peer), received: m.received.WithLabelValues(peer), sendErrors: m.sendErrors.WithLabelValues(peer),

@@ -42,7 +42,7 @@ func (d Diagnostic) String() string {
 
 // Session is the configuration of a session. A peer has at most one.
 type Session struct {
-	// Name is the peer's name in metrics.
+	// Name is the peer's name in metrics. A session without a name has none.
 	Name string
 	// Peer is the router's address. A link-local address has its interface as the zone.
 	Peer netip.Addr
