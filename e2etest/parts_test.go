@@ -38,6 +38,9 @@ func selectLab() error {
 	return nil
 }
 
+// sharesMachine reports whether other parts may be running, so that a measured speed says little about Herald.
+func sharesMachine() bool { return *part != "" && *part != longPart }
+
 // belongsTo skips a test while another part runs. A test that does not call it runs in all parts.
 func belongsTo(t *testing.T, own string) {
 	t.Helper()
