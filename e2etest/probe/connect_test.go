@@ -151,7 +151,7 @@ func TestPendingAttemptsDoNotDelayOthers(t *testing.T) {
 	hang := make(chan struct{})
 	w.hang.Store(&hang)
 	began := time.Now()
-	wait.For(t, "twenty attempts time out, each on its own", func() bool { return len(c.Report().Failures) >= 20 })
+	wait.AtMost(t, patience, "twenty attempts time out, each on its own", func() bool { return len(c.Report().Failures) >= 20 })
 	lasted := time.Since(began)
 	w.hang.Store(nil)
 	waitForAttempts(t, c, 5)
@@ -174,7 +174,7 @@ func TestPendingAttemptsAreLimited(t *testing.T) {
 	w.hang.Store(&hang)
 	w.limit = 3
 	c := Connect(t.Context(), ConnectConfig{Address: w.address, InFlight: 3, Timeout: patience})
-	wait.For(t, "attempts are skipped", func() bool { return c.Report().Skipped >= 10 })
+	wait.AtMost(t, patience, "attempts are skipped", func() bool { return c.Report().Skipped >= 10 })
 	if w.over.Load() {
 		t.Error("more than 3 attempts at once")
 	}
@@ -189,7 +189,7 @@ func TestWaitReturnsTheLastFailure(t *testing.T) {
 	w.stop()
 	c := Connect(t.Context(), ConnectConfig{Address: w.address})
 	defer c.Stop()
-	wait.For(t, "an attempt fails", func() bool { return len(c.Report().Failures) > 0 })
+	wait.AtMost(t, patience, "an attempt fails", func() bool { return len(c.Report().Failures) > 0 })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	err := c.Wait(ctx, 2)
@@ -233,7 +233,7 @@ func TestAnswersOfOtherServersAreFailures(t *testing.T) {
 	go other.Serve(l)
 	defer other.Close()
 	c := Connect(t.Context(), ConnectConfig{Address: l.Addr().String()})
-	wait.For(t, "an attempt fails", func() bool { return len(c.Report().Failures) > 0 })
+	wait.AtMost(t, patience, "an attempt fails", func() bool { return len(c.Report().Failures) > 0 })
 	if r := c.Stop(); r.Successes > 0 || !strings.Contains(r.Failures[0].Err.Error(), "404") {
 		t.Errorf("%s: %v", r, r.Failures[0].Err)
 	}

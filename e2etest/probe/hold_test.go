@@ -125,14 +125,14 @@ func TestEachBreakIsReported(t *testing.T) {
 	if err := errors.Join(reset.SetLinger(0), reset.Close()); err != nil {
 		t.Fatal(err)
 	}
-	wait.For(t, "the reset is seen", func() bool { return len(h.Report().Breaks) == 1 })
+	wait.AtMost(t, patience, "the reset is seen", func() bool { return len(h.Report().Breaks) == 1 })
 	if b := h.Report().Breaks[0]; !errors.Is(b.Err, syscall.ECONNRESET) || b.Local != reset.RemoteAddr().String() || b.Node != "n1" {
 		t.Errorf("break %+v, want a reset of %s", b, reset.RemoteAddr())
 	}
 	if err := closed.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	wait.For(t, "the end is seen", func() bool { return len(h.Report().Breaks) == 2 })
+	wait.AtMost(t, patience, "the end is seen", func() bool { return len(h.Report().Breaks) == 2 })
 	if b := h.Stop().Breaks[1]; b.Err != io.EOF || b.Local != closed.RemoteAddr().String() {
 		t.Errorf("break %+v, want an orderly end of %s", b, closed.RemoteAddr())
 	}
@@ -144,7 +144,7 @@ func TestSilenceIsReportedAsAStall(t *testing.T) {
 	h := hold(t, HoldConfig{Address: s.address(), Count: 2, Stall: stall})
 	s.paused.Store(true)
 	began := time.Now()
-	wait.For(t, "both are silent", func() bool { return len(h.Report().Stalls) == 2 })
+	wait.AtMost(t, patience, "both are silent", func() bool { return len(h.Report().Stalls) == 2 })
 	if open := h.Report().Stalls[0]; !open.To.IsZero() {
 		t.Errorf("a stall that has not ended is reported to have ended at %s", open.To)
 	}
@@ -158,7 +158,7 @@ func TestSilenceIsReportedAsAStall(t *testing.T) {
 	if err := h.Wait(t.Context()); err != nil {
 		t.Error(err)
 	}
-	wait.For(t, "both have ended", func() bool {
+	wait.AtMost(t, patience, "both have ended", func() bool {
 		r := h.Report()
 		return len(r.Stalls) == 2 && !r.Stalls[0].To.IsZero() && !r.Stalls[1].To.IsZero()
 	})
@@ -181,7 +181,7 @@ func TestEchoPreventsStalls(t *testing.T) {
 		t.Errorf("%s: %v %v", r, r.Stalls, r.Breaks)
 	}
 	s.connections()[0].Close()
-	wait.For(t, "the break is seen", func() bool { return len(h.Report().Breaks) == 1 })
+	wait.AtMost(t, patience, "the break is seen", func() bool { return len(h.Report().Breaks) == 1 })
 }
 
 func TestHoldEstablishesAllOrNone(t *testing.T) {

@@ -101,7 +101,7 @@ func up(t *testing.T, h *netlink.Handle, name string, addresses ...string) {
 // linkIsUsable waits until a station replies: a bridge port takes a moment to come up.
 func linkIsUsable(t *testing.T) {
 	t.Helper()
-	wait.For(t, "the LAN carries packets", func() bool {
+	wait.AtMost(t, patience, "the LAN carries packets", func() bool {
 		counts, err := ARP(t.Context(), "br0", netip.MustParseAddr("192.0.2.9"), 1)
 		if err != nil {
 			t.Fatal(err)
@@ -133,7 +133,7 @@ func TestRepliesOfTwoStationsAreCountedSeparately(t *testing.T) {
 	lan(t, map[string]net.HardwareAddr{"alice": aliceMAC, "bob": bobMAC}, "192.0.2.9/24", "192.0.2.100/24", "2001:db8:1::1:64/64")
 	linkIsUsable(t)
 	want := map[string]int{aliceMAC.String(): 10, bobMAC.String(): 10}
-	wait.For(t, "both ports carry packets", func() bool {
+	wait.AtMost(t, patience, "both ports carry packets", func() bool {
 		counts, err := ARP(t.Context(), "br0", target4, 1)
 		return err == nil && len(counts) == 2
 	})

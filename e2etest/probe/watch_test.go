@@ -71,7 +71,7 @@ func TestWatchFindsEveryStationThatReplies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wait.For(t, "two stations answer for a while", func() bool {
+		wait.AtMost(t, patience, "two stations answer for a while", func() bool {
 			r, err := w.Report()
 			if err != nil {
 				t.Fatal(err)

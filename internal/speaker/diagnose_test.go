@@ -60,6 +60,9 @@ func TestOnlyWhatTheTrafficPassesIsBlamed(t *testing.T) {
 			w.serve("web", service)
 			time.Sleep(2 * diagnoseEvery)
 			synctest.Wait()
+			if diagnosis.found.service != key("web") {
+				t.Errorf("%s: the Service was not diagnosed", c.name)
+			}
 			if got := diagnosis.published.causes[key("web")].v4; got != c.want {
 				t.Errorf("%s: the cause is %q, want %q", c.name, got, c.want)
 			}
