@@ -71,9 +71,13 @@ func Main(m *testing.M, o SuiteOptions) {
 	os.Exit(code)
 }
 
-// OwnMain implements TestMain for tests that each start a lab with Own. It skips them like Main.
-func OwnMain(m *testing.M) {
+// OwnMain implements TestMain for tests that each start a lab with Own. It skips them like Main. Otherwise, it first
+// calls prepare.
+func OwnMain(m *testing.M, prepare ...func()) {
 	needLabs()
+	for _, f := range prepare {
+		f()
+	}
 	os.Unsetenv("HERALD_LAB") // each lab needs a name of its own
 	os.Exit(m.Run())
 }

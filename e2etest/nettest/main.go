@@ -105,7 +105,12 @@ func run(out io.Writer, args ...string) int {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, out, out
 	// The tests are the first process of a PID namespace, so everything that they start ends with them. Linux gives each
 	// session its share of the processors. In the session of other tests, a router may wait for a second.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Setsid:       true,
+		Cloneflags:   syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
+		Unshareflags: syscall.CLONE_NEWNS,
+		Pdeathsig:    syscall.SIGKILL,
+	}
 	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
 		fmt.Fprintln(out, "run the tests in a network namespace:", err)
 		return 1

@@ -342,7 +342,8 @@ func (p *plane) create(name string) {
 // file.
 func (p *plane) watchConfigMaps(node string) (said string) {
 	p.Helper()
-	wait.Within(p, patience, func(ctx context.Context) error { // only that API server's certificate has the name, so retry until the connection reaches it
+	// Only that API server's certificate has the name, so retry until the connection reaches it.
+	wait.Within(p, patience, func(ctx context.Context) error {
 		file, err := os.CreateTemp(p.dir, "watch")
 		if err != nil {
 			return err

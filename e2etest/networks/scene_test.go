@@ -81,7 +81,8 @@ func newScene(t *testing.T, in setting) *scene {
 		t.Fatal(err)
 	}
 	s := &scene{
-		view: &view{T: t, hosts: hosts, owners: map[netip.Addr]string{}}, Hosts: hosts, api: kubetest.OnSocket(t), dir: dir, flags: in.flags, steering: in.steering,
+		view:  &view{T: t, hosts: hosts, owners: map[netip.Addr]string{}},
+		Hosts: hosts, api: kubetest.OnSocket(t), dir: dir, flags: in.flags, steering: in.steering,
 		speakers: map[string]*process{}, agents: map[string]*process{}, proxies: map[string]io.Closer{},
 	}
 	const api = "127.0.0.1:6443"

@@ -5,7 +5,6 @@ package routing
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"net/netip"
 	"os"
@@ -32,16 +31,7 @@ const patience = time.Minute
 // addresses are those of the Service. They are in no subnet of the lab.
 var addresses = []netip.Addr{netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("2001:db8:113::1")}
 
-func TestMain(m *testing.M) {
-	lab.Main()
-	if flag.Parse(); os.Getuid() != 0 || testing.Short() {
-		fmt.Println("skipped: these tests run routers in namespaces, which needs root and no -short")
-		return
-	}
-	parts.FetchRouters(os.Stderr)
-	os.Unsetenv("HERALD_LAB") // each lab needs a name of its own
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { install.OwnMain(m, func() { parts.FetchRouters(os.Stderr) }) }
 
 // rack is a lab with Herald and the Service testapp, but without a BGPPeer.
 type rack struct {
