@@ -279,9 +279,10 @@ func TestRoutesRemainDuringARestartWithBFD(t *testing.T) {
 			t.Errorf("%s: the route was missing %d of %d times over the restart", router, missing, looks)
 		}
 	}
-	// A removed peer is not restarted, even if TCP has to repeat the notification.
+	// A removed peer is not restarted, even if TCP has to repeat the notification. That needs a router that sends
+	// nothing meanwhile, like this BIRD: GoBGP has closed its socket, so the kernel would reset the connection.
 	loss := netlink.NewRule()
-	loss.Type, loss.IPProto = unix.RTN_BLACKHOLE, unix.IPPROTO_TCP
+	loss.Type, loss.IPProto, loss.Dst = unix.RTN_BLACKHOLE, unix.IPPROTO_TCP, nettest.Address(t, "198.18.50.1/32").IPNet
 	check(t, netlink.RuleAdd(loss))
 	s.change(peers[2:], nil)
 	check(t, netlink.RuleDel(loss))
