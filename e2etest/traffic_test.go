@@ -90,6 +90,7 @@ func (tr *traffic) waitForMove(t *testing.T, node string) {
 		}
 		return nil
 	})
+	owners(t, tr.addrs) // in a planned move, the previous owner stops only after the next one has begun
 }
 
 // addressReport contains the results of the traffic to one address.
