@@ -16,7 +16,10 @@ import (
 )
 
 var watchFor = flag.Duration("watch", long.Choose(time.Second, 90*time.Second),
-	"for how long routers are watched that must not miss one of 10,000 routes")
+	"for how long routers are watched that must not miss one of the node's routes")
+
+// scale divides the numbers of routes and the prefix limit.
+var scale = long.Choose(10, 1)
 
 // pageRouter is the configuration of a router in docs/bgp.md, with the BGPPeer that the page shows above it.
 type pageRouter struct {
@@ -72,12 +75,13 @@ func documented(t *testing.T, r pageRouter, link string) {
 	}
 	peer, used := r.peerOn(t), memory(t)
 	s := newSpeaker(t)
+	s.LimitPrefixes(DefaultPrefixLimit / scale)
 	watchPaths(t, s)
 	run(t, s)
 	s.Set([]Peer{peer}, toAll("203.0.113.1/32"))
 	has(t, there.route, "203.0.113.1/32", "64512", nextHop)
-	s.change(s.peers, toAll(hostRoutes(10_000)...)) // as of a cluster with many Services
-	missesNone(t, s, there, 10_001)
+	s.change(s.peers, toAll(hostRoutes(10_000/scale)...)) // as of a cluster with many Services
+	missesNone(t, s, there, 10_000/scale+1)
 	logMemory(t, used)
 	if peer.BFD != nil {
 		wait.For(t, "BFD is up", func() bool {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/wait"
 )
 
@@ -16,9 +15,8 @@ func TestFullTableDoesNotEndTheSession(t *testing.T) { sendsAll(t, "bird") }
 func TestFullTableWithReturnedRoutesDoesNotEndTheSession(t *testing.T) { sendsAll(t, "frr") }
 
 // sendsAll checks a session with a router that sends a full table: the first one in this language on the page, without
-// its filters. In the quick form, the table and the limit have a tenth of their sizes.
+// its filters.
 func sendsAll(t *testing.T, language string) {
-	scale := long.Choose(10, 1)
 	table, own := 100_000/scale, 10_000/scale
 	all := pageRouters(t)
 	i := slices.IndexFunc(all, func(r pageRouter) bool { return r.language == language })
@@ -75,6 +73,7 @@ func upstream(routes int) string {
 	for i := range routes {
 		fmt.Fprintf(&b, "route 10.%d.%d.%d/32 unreachable { bgp_path.prepend(%d); bgp_path.prepend(65550); };\n", i>>16, i>>8&255, i&255, 4_200_000_000+i/5)
 	}
-	b.WriteString("}\nprotocol bgp below { local 198.18.0.2 as 64999; neighbor 198.18.0.1 as 64513; connect retry time 1; connect delay time 1; ipv4 { import none; export where source = RTS_STATIC; }; }\n")
+	b.WriteString("}\nprotocol bgp below { local 198.18.0.2 as 64999; neighbor 198.18.0.1 as 64513;\n")
+	b.WriteString("connect retry time 1; connect delay time 1; error wait time 1, 1; ipv4 { import none; export where source = RTS_STATIC; }; }\n")
 	return b.String()
 }
