@@ -9,6 +9,7 @@ test-long: prepare/check $(LONG_TARGETS) ## run the tests that are too long for 
 
 long-stages: lab-programs ## run the three stages with more rounds, new seeds and real timers (root)
 	@GOFLAGS="$(GOFLAGS) $(LONG)" TEST_TIMEOUT=3h .ci/test logic kernel cluster
+	$(if $(RACE),.ci/test -race tools)
 	for i in 1 2 3 4 5; do $(GO) test -count=1 -timeout 60m ./internal/bgp ./internal/bgp/bfd; done
 	$(GO) test -count=1 -timeout 60m -parallel 6 ./e2etest/networks -lasts 1m
 	$(GO) test $(LONG) -count=1 -timeout 15m -v ./e2etest/dhcp -kea

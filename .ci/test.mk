@@ -18,9 +18,8 @@ test-kernel: prepare/test speaker-program ## the stage kernel: sockets, routers 
 test-cluster: lab-programs ## the stage cluster: Herald on labs (root)
 	@.ci/test cluster
 
-race: prepare/test lab ## the stages logic and kernel with the race detector, where code is concurrent (needs a C compiler)
-	@bin/lab tools
-	@$(if $(RACE),.ci/test -race logic tools kernel,echo "skipped: the race detector needs a C compiler")
+race: prepare/test ## the stages logic and kernel with the race detector, where code is concurrent (needs a C compiler)
+	@$(if $(RACE),.ci/test -race logic kernel,echo "skipped: the race detector needs a C compiler")
 
 .PHONY: lint
 lint: ## run static checks: formatting, vet, staticcheck, heraldctl and the installer on other systems, workflows, generated files
