@@ -38,10 +38,9 @@ func logHerald(t *testing.T, component string) {
 	t.Helper()
 	for _, args := range [][]string{
 		{"get", "speakers", "-o", `jsonpath={range .items[*]}{.metadata.name} {.status.gossip} {.status.unreachable} {.status.sessions}{range .status.conditions[*]} {.type}={.status}{end}{"\n"}{end}`},
-		{"logs", "--namespace", install.Namespace, "--selector", "app.kubernetes.io/component=" + component, "--since=1m", "--tail=-1", "--prefix", "--all-containers"},
+		{"logs", "--namespace", install.Namespace, "--selector", "app.kubernetes.io/component=" + component, "--since=1m", "--tail=-1", "--prefix", "--all-containers", "--ignore-errors"},
 	} {
-		out, err := cluster.Kubectl(context.Background(), args...) // also in a cleanup
-		t.Logf("%s%v", out, err)
+		suite.LogKubectl(t, args...)
 	}
 }
 

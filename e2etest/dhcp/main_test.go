@@ -66,10 +66,9 @@ func (o *office) logAll() {
 	for _, args := range []string{
 		"get ipaddresspools -o jsonpath={.items[*].status}",
 		"get speakers -o jsonpath={.items[*].status.leases}",
-		"logs --namespace herald-system --selector app.kubernetes.io/name=herald --tail=30 --prefix",
+		"logs --namespace herald-system --selector app.kubernetes.io/name=herald --tail=30 --prefix --ignore-errors",
 	} {
-		out, err := o.Lab.Kubectl(context.Background(), strings.Fields(args)...)
-		o.t.Logf("%s%v", out, err)
+		o.LogKubectl(o.t, strings.Fields(args)...)
 	}
 }
 

@@ -235,3 +235,11 @@ func (s *Suite) App(ctx context.Context) error {
 	}
 	return wait.Until(ctx, func() error { return DeploymentReady(ctx, s.Kube, "default", "testapp") })
 }
+
+// LogKubectl logs the output of kubectl to explain a failure, also in a cleanup. Requests have a timeout, because one for
+// the log of a pod on a dead node can hang for many minutes.
+func (s *Suite) LogKubectl(t testing.TB, args ...string) {
+	t.Helper()
+	out, err := s.Lab.Kubectl(context.Background(), append([]string{"--request-timeout=5s"}, args...)...)
+	t.Logf("%s%v", out, err)
+}
