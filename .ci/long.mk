@@ -26,7 +26,7 @@ long-histories:
 
 long-measurements: MEASURE = $(GO) test -count=1 -timeout 90m -v ./e2etest -part=long
 long-measurements: lab-programs
-	$(GO) test -count=1 -v ./e2etest -light -run '^TestSteeringKeepsConnections$$'
+	$(GO) test -count=1 -v ./e2etest -light -run '^Test(SteeringKeepsConnections|CauseComesFirst|WebPageShowsMove)$$'
 	$(MEASURE) -busy $(BUSY)
 	$(MEASURE) -deaths 20
 	$(MEASURE) -steering-rounds 20 -proxy-mode nftables

@@ -101,9 +101,7 @@ func checkCause(t *testing.T, page *browser.Page, cause string, begin func(), fl
 	byCommand, machine := time.Since(began), time.Since(lastRun)
 	byPage := shown().Sub(began)
 	t.Logf("the page named the cause after %v, and heraldctl status after %v, of which its last run took %v", byPage, byCommand, machine)
-	if limit := causeLimit + machine; max(byPage, byCommand) > limit {
-		t.Errorf("want at most %v", limit)
-	}
+	checkSpeed(t, "naming the cause", max(byPage, byCommand), causeLimit+machine)
 }
 
 // untilFirstCause returns the output of heraldctl status up to the first cause, with single spaces between words.

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"testing"
+	"time"
 
 	"heraldlb.io/herald/e2etest/lab"
 )
@@ -38,8 +39,14 @@ func selectLab() error {
 	return nil
 }
 
-// sharesMachine reports whether other parts may be running, so that a measured speed says little about Herald.
-func sharesMachine() bool { return *part != "" && *part != longPart }
+// checkSpeed fails the test if something took longer than its limit, and the lab has the machine to itself. Beside other
+// parts, a process can wait a second for a core, so the test must also assert the outcome.
+func checkSpeed(t *testing.T, what string, took, limit time.Duration) {
+	t.Helper()
+	if alone := *part == "" || *part == longPart; alone && took > limit {
+		t.Errorf("%s took %v, want at most %v", what, took, limit)
+	}
+}
 
 // belongsTo skips a test while another part runs. A test that does not call it runs in all parts.
 func belongsTo(t *testing.T, own string) {

@@ -241,8 +241,7 @@ func (s steeringSetup) pickNodes(t *testing.T) (owner, other string) {
 	return owner, all[(slices.Index(all, owner)+1)%len(all)]
 }
 
-// resetLimit is the maximum time until a client learns that its connection broke because its node died. It applies if the
-// lab has the machine to itself. Beside other labs, the reset may only answer the client's third retransmission.
+// resetLimit is the maximum time until a client learns that its connection broke because its node died.
 const resetLimit = time.Second
 
 // killNode kills a node until the end of the test. It returns an error for each connection of another node that broke, and if
@@ -280,9 +279,7 @@ func killNode(t *testing.T, node string, held []*probe.Holder) (errs []error) {
 	}
 	t.Logf("%s died with %d connections: they were reset after %v (median), %v (longest)", node, len(took),
 		probe.Median(took).Round(time.Millisecond), slices.Max(took).Round(time.Millisecond))
-	if longest := slices.Max(took); longest > resetLimit && !sharesMachine() {
-		errs = append(errs, fmt.Errorf("clients of the dead node waited for %v, want at most %v", longest, resetLimit))
-	}
+	checkSpeed(t, "resetting the clients of "+node, slices.Max(took), resetLimit)
 	return errs
 }
 

@@ -21,6 +21,9 @@ import (
 // announce its address. Without Herald, Kubernetes takes half a minute.
 const podFailoverLimit = 2 * time.Second
 
+// watchAfterDeath is how long the client opens connections after the death of a node.
+const watchAfterDeath = 7 * time.Second
+
 // Herald marks the pods of a dead node as not ready, so that Services stop using them. It does not do so while only the
 // speaker of a node hangs, or while a firewall separates it from the others.
 func TestPodsOfDeadNodeLeaveServices(t *testing.T) {
@@ -59,8 +62,11 @@ func TestPodsOfDeadNodeLeaveServices(t *testing.T) {
 		}
 		last, pause := killAndMeasure(t, addr, node)
 		t.Logf("%s died, with the leader on %s: new connections failed for %v", node, leaderPod.Spec.NodeName, last)
-		if limit := podFailoverLimit + 10*pause; last > limit { // a busy machine delays the speakers too
-			t.Errorf("new connections failed for %v after the death of %s, want at most %v", last, node, limit)
+		if last > watchAfterDeath-2*time.Second {
+			t.Errorf("new connections still fail %v after the death of %s", last, node)
+		}
+		checkSpeed(t, "the failover from "+node, last, podFailoverLimit+10*pause) // a busy machine delays the speakers too
+		if t.Failed() {
 			logHerald(t, "controller")
 		}
 		restore(t, cluster.Start, node)
@@ -118,7 +124,7 @@ func killAndMeasure(t *testing.T, addr netip.Addr, node string) (last, pause tim
 	if err := cluster.Kill(t.Context(), node); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(6 * time.Second)
+	time.Sleep(watchAfterDeath)
 	r := c.Stop()
 	t.Logf("%v", r)
 	return r.FailureWindow().To.Sub(died), r.Pause

@@ -96,9 +96,7 @@ func TestWebPageShowsMove(t *testing.T) {
 	}
 	event, newOwner := eventShown().Sub(killed), ownerShown().Sub(killed)
 	t.Logf("after the death of a node, the page showed the event for the move of %s after %v, and the new owner after %v", addr, event, newOwner)
-	if limit := time.Second + 10*connections.Stop().Pause; event > limit { // a busy machine delays the speakers too
-		t.Errorf("the page showed the event for the move of %s after %v, want at most %v", addr, event, limit)
-	}
+	checkSpeed(t, "showing the event", event, time.Second+10*connections.Stop().Pause) // a busy machine delays the speakers too
 	ctl := heraldctl(t)
 	within(t, 15*time.Second, func(context.Context) error {
 		out, _ := ctl(t, "status", "-o", "json")
