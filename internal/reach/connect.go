@@ -47,47 +47,49 @@ type Result struct {
 type flow struct {
 	*Target
 	*Result
-	syn segment
+	syn sockets.Segment
 
-	sent    segment
+	sent    sockets.Segment
 	to      network.MAC
 	waiting bool
 
-	muted  bool        // this node's kernel ignores its segments, see mute
-	synACK segment     // zero until it arrives
-	server network.MAC // from which it came
-	reset  bool        // sent was an ACK, and is answered
+	muted  bool            // this node's kernel ignores its segments, see mute
+	synACK sockets.Segment // zero until it arrives
+	server network.MAC     // from which it came
+	reset  bool            // sent was an ACK, and is answered
 }
 
 // send makes a segment the one that awaits an answer.
-func (f *flow) send(s segment, to network.MAC) { f.sent, f.to, f.waiting, f.reset = s, to, true, false }
+func (f *flow) send(s sockets.Segment, to network.MAC) {
+	f.sent, f.to, f.waiting, f.reset = s, to, true, false
+}
 
 // next returns a segment that follows the SYN.
-func (f *flow) next(flags byte, answer uint32) segment {
+func (f *flow) next(flags byte, answer uint32) sockets.Segment {
 	s := f.syn
-	s.sequence, s.answer, s.flags = s.sequence+1, answer, flags
+	s.Seq, s.Ack, s.Flags = s.Seq+1, answer, flags
 	return s
 }
 
 // answered reports whether an application has answered the SYN.
-func (f *flow) answered() bool { return f.synACK != segment{} }
+func (f *flow) answered() bool { return f.synACK != sockets.Segment{} }
 
 // receive evaluates a segment with the flow's ports.
-func (f *flow) receive(s segment, from network.MAC) {
+func (f *flow) receive(s sockets.Segment, from network.MAC) {
 	switch {
 	case !f.waiting:
-	case s.from == f.syn.from && s.to == f.syn.to: // see Result
+	case s.From == f.syn.From && s.To == f.syn.To: // see Result
 		// Nobody chooses this node for other flows. The owner has no rule for them, and sends them to an earlier owner.
 		f.waiting = !f.Routed && !f.Steered
-	case s.from != f.syn.to || s.to != f.syn.from:
-	case f.sent.flags == flagACK:
-		f.reset = s.flags&flagRST != 0 && s.sequence == f.sent.answer
+	case s.From != f.syn.To || s.To != f.syn.From:
+	case f.sent.Flags == sockets.ACK:
+		f.reset = s.Flags&sockets.RST != 0 && s.Seq == f.sent.Ack
 		f.waiting = !f.reset
-	case s.flags&flagACK == 0 || s.answer != f.syn.sequence+1:
-	case s.flags&flagRST != 0:
+	case s.Flags&sockets.ACK == 0 || s.Ack != f.syn.Seq+1:
+	case s.Flags&sockets.RST != 0:
 		f.waiting = false
 		f.Refused++
-	case s.flags&flagSYN != 0:
+	case s.Flags&sockets.SYN != 0:
 		f.waiting, f.synACK, f.server = false, s, from
 		f.Answered++
 	}
@@ -98,9 +100,9 @@ func flowsOf(targets []Target, results []Result, first int) (flows []*flow) {
 	for i, t := range targets {
 		for range t.Flows {
 			from := netip.AddrPortFrom(t.Source, uint16(first+len(flows)))
-			syn := segment{from: from, to: netip.AddrPortFrom(t.Addr, t.Port), sequence: rand.Uint32(), flags: flagSYN}
+			syn := sockets.Segment{From: from, To: netip.AddrPortFrom(t.Addr, t.Port), Seq: rand.Uint32(), Flags: sockets.SYN}
 			if t.Steered {
-				syn.ttl = network.ClientTTL
+				syn.TTL = network.ClientTTL
 			}
 			flows = append(flows, &flow{Target: &targets[i], Result: &results[i], syn: syn})
 		}
@@ -160,8 +162,8 @@ func (e *exchange) connect() error {
 }
 
 // write sends a segment. A frame that cannot be sent is like one that the network drops.
-func (e *exchange) write(s segment, to network.MAC) {
-	_, _ = e.conn.WriteTo(s.appendFrame(nil, e.own, to), &packet.Addr{HardwareAddr: to[:]})
+func (e *exchange) write(s sockets.Segment, to network.MAC) {
+	_, _ = e.conn.WriteTo(frameWith(s, e.own, to), &packet.Addr{HardwareAddr: to[:]})
 }
 
 // repeat sends the segments of all flows that wait, until they are answered or patience is over.
@@ -196,11 +198,11 @@ func (e *exchange) receive() error {
 			return err
 		}
 		s, _ := parse(buf[:n])
-		for _, port := range []uint16{s.to.Port(), s.from.Port()} {
+		for _, port := range []uint16{s.To.Port(), s.From.Port()} {
 			if i := int(port) - e.first; i >= 0 && i < len(e.flows) && e.flows[i].waiting {
 				f := e.flows[i]
 				if f.receive(s, sender(buf)); f.answered() && !f.bypassed() {
-					e.write(f.next(flagRST, 0), f.Via)
+					e.write(f.next(sockets.RST, 0), f.Via)
 				}
 			}
 		}
@@ -217,9 +219,9 @@ const (
 // listen opens a socket for TCP segments of one address family that have a port in a range. It receives no frames that
 // this node sends.
 func listen(ifi *net.Interface, v4 bool, first, last int) (c *packet.Conn, err error) {
-	etherType, protocol, tcp := uint32(unix.ETH_P_IPV6), uint32(ethernetLen+6), uint32(ethernetLen+ipv6Len)
+	etherType, protocol, tcp := uint32(unix.ETH_P_IPV6), uint32(ethernetLen+6), uint32(ethernetLen+sockets.IPv6Len)
 	if v4 {
-		etherType, protocol, tcp = unix.ETH_P_IP, ethernetLen+9, ethernetLen+ipv4Len
+		etherType, protocol, tcp = unix.ETH_P_IP, ethernetLen+9, ethernetLen+sockets.IPv4Len
 	}
 	filter := slices.Concat(
 		[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtProto}}, sockets.Require(etherType),

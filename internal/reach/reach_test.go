@@ -9,6 +9,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/sockets"
 )
 
 func TestMain(m *testing.M) { nettest.Main(m, nil) }
@@ -77,9 +78,9 @@ func TestConnectionsAreTriedButNeverMade(t *testing.T) {
 // A router or the owner can choose this node to serve the connection. The frame then comes back.
 func TestFlowsThatComeBackAreNotCounted(t *testing.T) {
 	a, b := netip.MustParseAddrPort("192.0.2.1:50000"), netip.MustParseAddrPort("192.0.2.100:80")
-	f := flow{Target: &Target{}, Result: &Result{}, syn: segment{from: a, to: b, sequence: 7, flags: flagSYN}}
+	f := flow{Target: &Target{}, Result: &Result{}, syn: sockets.Segment{From: a, To: b, Seq: 7, Flags: sockets.SYN}}
 	f.send(f.syn, network.MAC{2})
-	if f.receive(segment{from: b, to: a, answer: 9, flags: flagSYN | flagACK}, f.to); !f.waiting {
+	if f.receive(sockets.Segment{From: b, To: a, Ack: 9, Flags: sockets.SYN | sockets.ACK}, f.to); !f.waiting {
 		t.Error("the answer to an earlier attempt counts")
 	}
 	if f.receive(f.syn, f.to); !f.waiting {
@@ -93,17 +94,17 @@ func TestFlowsThatComeBackAreNotCounted(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	for _, from := range []string{"192.0.2.1:50000", "[2001:db8::1]:50000"} {
-		s := segment{from: netip.MustParseAddrPort(from), sequence: 7, flags: flagSYN}
-		s.to = netip.AddrPortFrom(s.from.Addr().Next(), 80)
-		f.Add(s.appendFrame(nil, network.MAC{2}, network.MAC{4}))
+		s := sockets.Segment{From: netip.MustParseAddrPort(from), Seq: 7, Flags: sockets.SYN}
+		s.To = netip.AddrPortFrom(s.From.Addr().Next(), 80)
+		f.Add(frameWith(s, network.MAC{2}, network.MAC{4}))
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		s, ok := parse(frame)
 		if !ok {
 			return
 		}
-		s.flags &= flagSYN | flagACK | flagRST
-		again, ok := parse(s.appendFrame(nil, network.MAC(frame[6:]), network.MAC(frame)))
+		s.Flags &= sockets.SYN | sockets.ACK | sockets.RST
+		again, ok := parse(frameWith(s, network.MAC(frame[6:]), network.MAC(frame)))
 		if !ok || again != s {
 			t.Errorf("%+v was written and read as %+v", s, again)
 		}

@@ -22,7 +22,7 @@ func (e *exchange) checkRouter() error {
 	var flows []*flow
 	for _, f := range e.flows {
 		if f.bypassed() {
-			f.send(f.next(flagACK, f.synACK.sequence-1), f.Via)
+			f.send(f.next(sockets.ACK, f.synACK.Seq-1), f.Via)
 			flows = append(flows, f)
 		}
 	}
@@ -33,14 +33,14 @@ func (e *exchange) checkRouter() error {
 	}
 	for _, f := range flows {
 		if f.waiting = false; !passes[f.Target] {
-			f.send(f.next(flagACK, f.synACK.sequence), f.server) // another number, so that no late answer counts
+			f.send(f.next(sockets.ACK, f.synACK.Seq), f.server) // another number, so that no late answer counts
 		}
 	}
 	direct := e.repeat()
 	for _, f := range flows {
-		e.write(f.next(flagRST, 0), f.Via)
+		e.write(f.next(sockets.RST, 0), f.Via)
 		if !passes[f.Target] {
-			e.write(f.next(flagRST, 0), f.server)
+			e.write(f.next(sockets.RST, 0), f.server)
 			f.Stalled = f.Stalled || f.reset
 		}
 	}
@@ -55,7 +55,7 @@ func mute(flows []*flow) (undo func()) {
 		if !f.Routed {
 			continue
 		}
-		if fd, err := discardAt(f.syn.from); err == nil { // if the port is in use, the other flows are enough
+		if fd, err := discardAt(f.syn.From); err == nil { // if the port is in use, the other flows are enough
 			open, f.muted = append(open, fd), true
 		}
 	}
