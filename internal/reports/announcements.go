@@ -3,6 +3,7 @@ package reports
 import (
 	"net/netip"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -85,11 +86,14 @@ func Settle(all []Announcement) {
 
 // newer returns the announcement in the newer slice. b may be nil.
 func newer(a, b *Announcement) *Announcement {
-	if b == nil {
-		return a
-	}
-	if order, err := resourceversion.CompareResourceVersion(a.Slice.ResourceVersion, b.Slice.ResourceVersion); err == nil && order > 0 {
+	if b == nil || writtenAfter(a.Slice, b.Slice) {
 		return a
 	}
 	return b
+}
+
+// writtenAfter reports whether an object was last written after another one of its kind.
+func writtenAfter(x, y metav1.Object) bool {
+	order, err := resourceversion.CompareResourceVersion(x.GetResourceVersion(), y.GetResourceVersion())
+	return err == nil && order > 0
 }

@@ -159,7 +159,7 @@ func (r Reach) Describe(addr string) string {
 // Why returns why clients do not reach the address, as far as Herald sees it: from what its nodes report, or from how it is announced. It is empty if
 // that is unknown.
 func (r Reach) Why(announcements []Announcement) string {
-	owner := ""
+	owner, routed := "", false
 	for _, a := range announcements {
 		switch {
 		case a.State != Current || a.Role != v1beta1.RoleOwner:
@@ -167,13 +167,15 @@ func (r Reach) Why(announcements []Announcement) string {
 			return a.Message
 		case a.Protocol == v1beta1.ProtocolL2:
 			owner = a.Slice.NodeName
+		default:
+			routed = true
 		}
 	}
 	switch {
 	case r.Result == v1beta1.ResultNoAnswer && len(r.Way.Routers) > 0:
 		return "the router's firewall or a NetworkPolicy may admit only clients from outside: try one there, " +
 			"and if that works, admit the nodes too, or annotate the Service with " + service.AnnotationTry + "=false"
-	case r.Result != v1beta1.ResultNotFound:
+	case r.Result != v1beta1.ResultNotFound || owner == "" && !routed:
 		return ""
 	case owner == "":
 		return "hosts of its own subnet ask for it, but it is announced by BGP only: add an L2Advertisement, or use an address outside of the nodes' subnets"

@@ -55,3 +55,15 @@ func TestResultSaysForWhichClientsItStands(t *testing.T) {
 		}
 	}
 }
+
+func TestBGPIsBlamedOnlyIfItAnnouncesTheAddress(t *testing.T) {
+	notFound := Reach{Result: v1beta1.ResultNotFound}
+	owner := Announcement{Announcement: &v1beta1.Announcement{Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolL2}, State: Away}
+	if why := notFound.Why([]Announcement{owner}); why != "" {
+		t.Errorf("the owner's speaker is away, and the cause is %q", why)
+	}
+	owner.Protocol, owner.State = v1beta1.ProtocolBGP, Current
+	if why := notFound.Why([]Announcement{owner}); !strings.Contains(why, "BGP only") {
+		t.Errorf("only BGP announces the address, and the cause is %q", why)
+	}
+}

@@ -37,6 +37,7 @@ const maxMissing = 100
 // SpeakersOf evaluates the Speakers of a cluster. ready reports whether a Node is Ready. If it is not, perhaps only the kubelet has failed: its
 // speaker is current while the speaker of a Ready node sees it.
 func SpeakersOf(all []*v1beta1.Speaker, ready func(node string) bool) Speakers {
+	all = withoutRefuted(all)
 	out := Speakers{States: map[string]State{}, Unseen: unseen(all)}
 	out.Unreachable = unreachable(all, out.Unseen)
 	var announcing, witnesses []*v1beta1.Speaker
@@ -66,14 +67,49 @@ func SpeakersOf(all []*v1beta1.Speaker, ready func(node string) bool) Speakers {
 	return out
 }
 
-// unseen returns the nodes whose speaker the others do not see.
-func unseen(all []*v1beta1.Speaker) map[string]bool {
-	missing := func(s *v1beta1.Speaker) []string { return s.Status.Gossip.Missing }
-	// The two sides of a partition report each other as missing, and the greater one is right. Speakers of earlier versions always report
-	// how many members they see.
-	lesser := agreed(all, missing, func(s *v1beta1.Speaker) bool {
+func missing(s *v1beta1.Speaker) []string { return s.Status.Gossip.Missing }
+
+// missedByMajority returns the nodes that are missing for speakers who see the majority. The two sides of a partition report each
+// other as missing, and the greater one is right. Speakers of earlier versions always report how many members they see.
+func missedByMajority(all []*v1beta1.Speaker) map[string][]string {
+	return agreed(all, missing, func(s *v1beta1.Speaker) bool {
 		return s.Status.Gossip.Majority || 2*int(s.Status.Gossip.Members) > len(all)
 	})
+}
+
+// withoutRefuted returns the Speakers without what absent ones say about nodes that have returned since. A speaker that hangs
+// cannot withdraw its report, and the remaining ones may be no majority.
+func withoutRefuted(all []*v1beta1.Speaker) []*v1beta1.Speaker {
+	missed, out := missedByMajority(all), slices.Clone(all)
+	isRefuted := func(reporter, subject *v1beta1.Speaker) bool {
+		refutes := func(third *v1beta1.Speaker) bool {
+			isAbsent := slices.Contains(missing(third), reporter.Name) || slices.Contains(third.Status.Gossip.Away, reporter.Name)
+			seesSubject := missed[third.Name] == nil && !slices.Contains(missing(third), subject.Name)
+			return isAbsent && seesSubject && writtenAfter(third, reporter)
+		}
+		return writtenAfter(subject, reporter) && slices.ContainsFunc(all, refutes)
+	}
+	for _, subject := range all {
+		for _, name := range missed[subject.Name] {
+			if i := slices.IndexFunc(all, func(s *v1beta1.Speaker) bool { return s.Name == name }); isRefuted(all[i], subject) {
+				out[i] = withoutReportOf(out[i], subject.Name)
+			}
+		}
+	}
+	return out
+}
+
+// withoutReportOf returns a copy of a Speaker that does not miss a node.
+func withoutReportOf(s *v1beta1.Speaker, node string) *v1beta1.Speaker {
+	s = s.DeepCopy()
+	s.Status.Gossip.Missing = slices.DeleteFunc(missing(s), func(name string) bool { return name == node })
+	s.Status.Unreachable = slices.DeleteFunc(s.Status.Unreachable, func(u v1beta1.UnreachableNode) bool { return u.Node == node })
+	return s
+}
+
+// unseen returns the nodes whose speaker the others do not see.
+func unseen(all []*v1beta1.Speaker) map[string]bool {
+	lesser := missedByMajority(all)
 	// The last report of a dead speaker is never updated, so it must not count.
 	reported := agreed(all, missing, func(s *v1beta1.Speaker) bool { return lesser[s.Name] == nil })
 	out := map[string]bool{}

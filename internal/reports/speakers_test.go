@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +16,9 @@ import (
 
 // ring has the Speaker objects of a cluster.
 type ring []*v1beta1.Speaker
+
+// writes counts the reports, as an API server does.
+var writes atomic.Int64
 
 func allReady(string) bool { return true }
 
@@ -37,6 +41,7 @@ func (r ring) sees(from, to int, earlier ...int) {
 	for i, s := range r[from:to] {
 		old := slices.Contains(earlier, from+i)
 		s.Status = v1beta1.SpeakerStatus{Gossip: v1beta1.GossipStatus{Majority: !old && 2*len(there) > len(r)}}
+		s.ResourceVersion = fmt.Sprint(writes.Add(1))
 		if old || len(there) <= election.Witnesses+1 {
 			s.Status.Gossip.Members = int32(len(there))
 		}
@@ -133,6 +138,21 @@ func TestReportsOfDeadSpeakersAreIgnored(t *testing.T) {
 	}
 	if got := slices.Sorted(maps.Keys(SpeakersOf(r, allReady).Unreachable)); !slices.Equal(got, dead) {
 		t.Errorf("unreachable are %v, want %v", got, dead)
+	}
+}
+
+// Two of four speakers hang while a node is off. When it returns, the others are no majority.
+func TestSpeakersThatHangAreNoWitnessesAgainstANodeThatHasReturned(t *testing.T) {
+	r := newRing(4)
+	r.sees(0, 3)
+	r.sees(2, 3)
+	if got := SpeakersOf(r, allReady); !got.Unseen[r[3].Name] {
+		t.Errorf("while the node is off, unseen are %v", got.Unseen)
+	}
+	r.sees(2, 4)
+	got := SpeakersOf(r, allReady)
+	if unseen := slices.Sorted(maps.Keys(got.Unseen)); !slices.Equal(unseen, r.names(0, 2)) || len(got.Unreachable) > 0 {
+		t.Errorf("after its return, unseen are %v, and unreachable %v", unseen, got.Unreachable)
 	}
 }
 

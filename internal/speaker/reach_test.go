@@ -94,6 +94,14 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 				t.Errorf("n1 reports another way: %+v", a)
 			}
 		}
+		away := at("n2", 2)
+		away.Away = true
+		w.ring.become(nil, away)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if got := driver.tries(); got != "" {
+			t.Errorf("n1 stands in for n2, and tries %s", got)
+		}
 		w.ring.become(nil) // n1 is alone, and owns what it can serve
 		time.Sleep(time.Minute)
 		synctest.Wait()

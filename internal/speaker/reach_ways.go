@@ -77,13 +77,13 @@ type way struct {
 
 // wayTo returns how this node can try an address, or why it cannot.
 func (r *reachPart) wayTo(addr netip.Addr) (w way, skipped v1beta1.AttemptReason) {
-	switch owner := r.owner.Decision(addr).Owner; owner {
-	case "":
+	switch d := r.owner.Decision(addr); {
+	case d.Owner == "":
 		return r.wayThroughRouter(addr)
-	case r.node:
+	case d.Owner == r.node || d.StandIn == r.node: // a node does not answer its own ARP requests
 		return w, v1beta1.AttemptOwner
 	default:
-		return r.wayToOwner(addr, owner)
+		return r.wayToOwner(addr, d.Owner)
 	}
 }
 
