@@ -630,6 +630,9 @@ func TestDrainWaitsForAddressesAndConnections(t *testing.T) {
 		if got := run(t, api, "drain", "n2", "--wait", "--timeout", "1ms"); got.code != ExitAttention || !strings.Contains(got.out, "node n2 still serves 7 connections") {
 			t.Errorf("the drain ends before the last connection: exit %d, %s%s", got.code, got.out, got.err)
 		}
+		if got := run(t, api, "drain", "n2", "--wait", "--ignore-connections"); got.code != ExitOK {
+			t.Errorf("only connections are left, and they are ignored: exit %d, %s%s", got.code, got.out, got.err)
+		}
 		left = 0
 		api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Connections = &left })
 		if got := run(t, api, "drain", "n2", "--wait"); got.code != ExitOK || !strings.Contains(got.out, "no longer announces any address") {

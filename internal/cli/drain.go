@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) drain() *cobra.Command {
-	var undo, wait bool
+	var undo, wait, ignoreConnections bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -31,6 +31,9 @@ again, but addresses that moved by ARP and NDP do not return by themselves.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if undo && wait {
 				return usageError{errors.New("--undo and --wait are mutually exclusive: addresses that moved do not return by themselves")}
+			}
+			if ignoreConnections && !wait {
+				return usageError{errors.New("--ignore-connections says what --wait waits for: add --wait")}
 			}
 			client, _, err := a.client()
 			if wait { // fail before the drain if the announcements cannot be read
@@ -54,27 +57,31 @@ again, but addresses that moved by ARP and NDP do not return by themselves.`,
 				_, err := fmt.Fprintf(a.Out, "node %s is draining: see heraldctl announcements --node %[1]s\n", args[0])
 				return err
 			}
-			return a.drained(cmd.Context(), args[0], timeout)
+			return a.drained(cmd.Context(), args[0], timeout, ignoreConnections)
 		},
 	}
 	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node no longer announces any address and, with steering, serves no connection; exits with 3 if some are left after --timeout")
+	cmd.Flags().BoolVar(&ignoreConnections, "ignore-connections", false, "with --wait, wait only until the addresses have moved")
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait with --wait")
 	return cmd
 }
 
-// drained waits until no announcement directs traffic to a node. With steering, it also waits until the node's connections have ended.
-func (a *app) drained(ctx context.Context, node string, timeout time.Duration) error {
+// drained waits until no announcement directs traffic to a node. Unless they are ignored, it also waits until the
+// connections that steering keeps there have ended.
+func (a *app) drained(ctx context.Context, node string, timeout time.Duration, ignoreConnections bool) error {
 	var left []report.Announcement
 	var connections int
-	var known bool
+	known := true
 	done, err := poll(ctx, announcementPoll, timeout, func(ctx context.Context) (bool, error) {
 		s, _, err := a.snapshot(ctx, want{needed: []part{announcementSlices}, useful: []part{speakers}})
 		if err != nil {
 			return false, err
 		}
 		left = slices.DeleteFunc(report.Announcements(s, report.Filter{Node: node}), func(a report.Announcement) bool { return !a.Attracts() })
-		connections, known = connectionsLeft(s, node)
+		if !ignoreConnections {
+			connections, known = connectionsLeft(s, node)
+		}
 		return len(left) == 0 && known && connections == 0, nil
 	})
 	if err != nil {
@@ -91,7 +98,9 @@ func (a *app) drained(ctx context.Context, node string, timeout time.Duration) e
 		}
 	}
 	if connections > 0 {
-		fmt.Fprintf(a.Out, "after %s, node %s still serves %s: they break if the node is stopped. To wait for longer, use --timeout\n", timeout, node, report.Count(connections, "connection"))
+		fmt.Fprintf(a.Out, "after %s, node %s still serves %s: they break if the node is stopped. "+
+			"To wait for longer, use --timeout; to wait only for the addresses, use --ignore-connections\n",
+			timeout, node, report.Count(connections, "connection"))
 	}
 	if !known {
 		fmt.Fprintf(a.Out, "after %s, the speaker on node %s has not reported that the node is draining: see heraldctl speakers\n", timeout, node)
