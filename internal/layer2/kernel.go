@@ -3,12 +3,10 @@ package layer2
 import (
 	"maps"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
+
+	"heraldlb.io/herald/internal/netmon"
 )
 
 // KernelAddress is an address of a Service for which this node's kernel answers itself, because the address is
@@ -30,7 +28,7 @@ func (a *Announcer) KernelAddresses(ours func(netip.Addr) bool, clients func(Int
 
 	links := sync.OnceValue(func() (all []kernelLink) { // read only if needed: most nodes have no such address
 		for _, i := range published {
-			all = append(all, kernelLink{Interface: i, ignore: setting(sysctls, i.Name, "arp_ignore"), clients: clients(i)})
+			all = append(all, kernelLink{Interface: i, ignore: netmon.Setting(netmon.Sysctls, i.Name, "arp_ignore"), clients: clients(i)})
 		}
 		return all
 	})
@@ -100,22 +98,4 @@ func kernelAnswers(addr netip.Addr, here bool, ignore int) bool {
 		return ignore != notAtAll
 	}
 	return ignore == always || ignore == notHost
-}
-
-// sysctls is the directory of the interfaces' settings.
-const sysctls = "/proc/sys/net/ipv4/conf"
-
-// setting returns the effective value of a setting: the maximum of "all" and the interface's own, or 0 by default.
-func setting(conf, ifname, name string) int {
-	value := 0
-	for _, of := range []string{"all", ifname} {
-		b, err := os.ReadFile(filepath.Join(conf, of, name))
-		if err != nil {
-			continue
-		}
-		if n, err := strconv.Atoi(strings.TrimSpace(string(b))); err == nil {
-			value = max(value, n)
-		}
-	}
-	return value
 }

@@ -17,6 +17,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/wait"
+	"heraldlb.io/herald/internal/netmon"
 )
 
 func linkOf(t testing.TB, name string) netlink.Link {
@@ -320,7 +321,7 @@ func TestKernelAnswers(t *testing.T) {
 	set("eth0.100", "8")
 	set("odd", "many")
 	for name, want := range map[string]int{"eth0": 1, "eth1": 2, "eth0.100": 8, "odd": 1, "absent": 1} {
-		if got := setting(conf, name, "arp_ignore"); got != want {
+		if got := netmon.Setting(conf, name, "arp_ignore"); got != want {
 			t.Errorf("%s: %d, want %d", name, got, want)
 		}
 	}

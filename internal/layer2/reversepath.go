@@ -13,9 +13,6 @@ type Filtered struct {
 	Default   string // the interface through which replies to such clients leave
 }
 
-// strictFilter is the value of rp_filter for strict filtering; 2 is loose, and 0 disables it.
-const strictFilter = 1
-
 // FilteredInterfaces returns the interfaces on which the kernel drops IPv4 packets from clients beyond the link. It
 // considers those of Interfaces for which clients returns true. Changed does not signal a different result.
 func (a *Announcer) FilteredInterfaces(clients func(Interface) bool) ([]Filtered, error) {
@@ -25,7 +22,7 @@ func (a *Announcer) FilteredInterfaces(clients func(Interface) bool) ([]Filtered
 
 	var strict []string
 	for _, i := range published {
-		if i.ARP && clients(i) && setting(sysctls, i.Name, "rp_filter") == strictFilter {
+		if i.ARP && clients(i) && netmon.FiltersStrictly(i.Name) {
 			strict = append(strict, i.Name)
 		}
 	}

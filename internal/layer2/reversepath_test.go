@@ -9,6 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/internal/netmon"
 )
 
 // The kernel drops packets from clients beyond the link only if the filter is strict and replies leave through another
@@ -26,7 +27,7 @@ func TestFilteredInterfaces(t *testing.T) {
 		t.Helper()
 		check(t, os.WriteFile("/proc/sys/net/ipv4/conf/"+ifname+"/rp_filter", fmt.Append(nil, mode), 0o644))
 	}
-	was := setting(sysctls, "all", "rp_filter")
+	was := netmon.Setting(netmon.Sysctls, "all", "rp_filter")
 	t.Cleanup(func() { filter("all", was) })
 	_, everywhere, err := net.ParseCIDR("0.0.0.0/0")
 	check(t, err)

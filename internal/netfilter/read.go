@@ -58,6 +58,26 @@ func packets(t ruleset.Table, flags netlink.HeaderFlags, encode func(*attributes
 	return out, nil
 }
 
+// Keys returns the keys of a set in the kernel's table, each like the Bytes of a ruleset.Value.
+func Keys(t ruleset.Table, set string) (keys []string, err error) {
+	c := &conn{}
+	defer c.close()
+	lists, err := c.get(unix.NFT_MSG_GETSETELEM, netlink.Dump, t, named(unix.NFTA_SET_ELEM_LIST_SET, set))
+	for _, list := range lists {
+		elements, badList := netlink.UnmarshalAttributes(list[unix.NFTA_SET_ELEM_LIST_ELEMENTS])
+		err = errors.Join(err, badList)
+		for _, e := range elements {
+			element, badElement := parseAnswer(e.Data)
+			key, badKey := parseAnswer(element[unix.NFTA_SET_ELEM_KEY])
+			keys, err = append(keys, string(key[unix.NFTA_DATA_VALUE])), errors.Join(err, badElement, badKey)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read set %s of nftables' table %s: %w", set, t.Title(), err)
+	}
+	return keys, nil
+}
+
 func (c *conn) handle(t ruleset.Table) (uint64, error) {
 	tables, err := c.get(unix.NFT_MSG_GETTABLE, 0, t, nil)
 	if err != nil || len(tables) == 0 {
