@@ -123,6 +123,7 @@ rules:
   - ""
   resources:
   - namespaces
+  - pods
   verbs:
   - get
 ---
@@ -672,6 +673,11 @@ spec:
           value: :7481
         - name: HERALD_STEERING_SOCKET
           value: /run/herald/steering.sock
+        - name: HERALD_POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
         - name: HERALD_CONFIG_SOURCE
           value: configmap
         image: localhost/herald-speaker:dev
@@ -745,6 +751,7 @@ spec:
           capabilities:
             add:
             - NET_ADMIN
+            - NET_RAW
             drop:
             - ALL
           readOnlyRootFilesystem: true

@@ -3018,8 +3018,9 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
-                          egress), or "PacketFilterNotChanged" for all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
+                          "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
                         maxLength: 64
                         type: string
                       state:
@@ -3047,8 +3048,9 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
-                          egress), or "PacketFilterNotChanged" for all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
+                          "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
                         maxLength: 64
                         type: string
                       state:
@@ -3071,8 +3073,9 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
-                          egress), or "PacketFilterNotChanged" for all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
+                          "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
                         maxLength: 64
                         type: string
                       state:
@@ -3467,6 +3470,7 @@ rules:
   - ""
   resources:
   - namespaces
+  - pods
   verbs:
   - get
 ---
@@ -4328,6 +4332,11 @@ spec:
           value: :7481
         - name: HERALD_STEERING_SOCKET
           value: /run/herald/steering.sock
+        - name: HERALD_POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
         - name: HERALD_METRICS_AUTH
           value: token
         image: localhost/herald-speaker:dev
@@ -4403,6 +4412,7 @@ spec:
           capabilities:
             add:
             - NET_ADMIN
+            - NET_RAW
             drop:
             - ALL
           readOnlyRootFilesystem: true

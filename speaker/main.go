@@ -35,6 +35,7 @@ import (
 	"heraldlb.io/herald/internal/probe"
 	"heraldlb.io/herald/internal/reach"
 	"heraldlb.io/herald/internal/speaker"
+	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/agent"
 )
 
@@ -55,13 +56,13 @@ func main() {
 // options are the speaker's validated flags.
 type options struct {
 	*cmdline.Common
-	node, bind, keyFile, clusterLabel, steeringSocket string
-	restartGrace, drainDelay                          time.Duration
-	detection                                         gossip.Detection
-	servicePath                                       kubeproxy.Target
-	layer2                                            layer2.Config
-	prefixLimit                                       int
-	speakBGP, answerPing, tryAddresses, observe       bool
+	node, pod, bind, keyFile, clusterLabel, steeringSocket string
+	restartGrace, drainDelay                               time.Duration
+	detection                                              gossip.Detection
+	servicePath                                            kubeproxy.Target
+	layer2                                                 layer2.Config
+	prefixLimit                                            int
+	speakBGP, answerPing, tryAddresses, observe            bool
 }
 
 func parseOptions(args []string) (o options, err error) {
@@ -69,6 +70,7 @@ func parseOptions(args []string) (o options, err error) {
 	common := flags.Common(":7481")
 	hostname, _ := os.Hostname() // the default name of a Node
 	node := flags.String("node-name", hostname, "`name` of the Node that this speaker runs on")
+	pod := flags.String("pod-name", "", "`name` of this speaker's pod, which shows whether the speaker is replaced or its node shuts down. Empty: no connections are reset before a shutdown")
 	bind := flags.String("gossip-bind", "", "`address[:port]` at which other speakers reach this one. Empty: the Node's InternalIP, of the IP family that all speakers use, and port 7947. \":port\": the same address with another port. All speakers must use the same port")
 	keyFile := flags.String("gossip-key-file", "", "`file` with the gossip key that all speakers share. Empty: wait for Secret "+kube.GossipSecret+" in --namespace, which the controller creates")
 	label := flags.String("cluster-label", "herald", "`name` that separates the speakers of this cluster from those of other clusters on the same network; at most 63 bytes")
@@ -113,7 +115,7 @@ func parseOptions(args []string) (o options, err error) {
 		return o, fmt.Errorf("--service-path-health=%w", err)
 	}
 	return options{
-		Common: common, node: *node, bind: *bind, keyFile: *keyFile, clusterLabel: *label, steeringSocket: *steeringSocket,
+		Common: common, node: *node, pod: *pod, bind: *bind, keyFile: *keyFile, clusterLabel: *label, steeringSocket: *steeringSocket,
 		restartGrace: *grace, drainDelay: *drainDelay, detection: detect, servicePath: path, prefixLimit: *prefixLimit,
 		layer2:   layer2.Config{PacketsPerSecond: *pace, Refresh: *refresh, NoProbes: !*probe},
 		speakBGP: *speakBGP, answerPing: *pings, tryAddresses: *tries, observe: *observe,
@@ -292,15 +294,13 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 		client := agent.NewClient(p.steeringSocket, p.logger, p.reg)
 		p.running.Go(func() { client.Run(p.parts) })
 		loop.SteerBy(client)
-		last := sync.OnceValue(func() bool { return p.cluster.SteeringEnds(p.parts, p.Namespace) })
-		context.AfterFunc(ctx, func() { last() }) // while the speaker leaves
-		loop.SteerUntil(last)
+		ending := sync.OnceValue(func() steering.Ending { return p.cluster.Ending(p.parts, p.Namespace, p.pod) })
+		context.AfterFunc(ctx, func() { ending() }) // while the speaker leaves
+		loop.SteerUntil(func() bool { return ending() == steering.Removal })
 		p.closers = append(p.closers, func() {
-			if last() {
-				told, cancel := context.WithTimeout(p.parts, 2*time.Second)
-				defer cancel()
-				client.Remove(told)
-			}
+			told, cancel := context.WithTimeout(p.parts, 2*time.Second)
+			defer cancel()
+			client.Leave(told, ending())
 		})
 	}
 	return nil

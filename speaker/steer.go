@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/internal/steering/conntrack"
 	"heraldlb.io/herald/internal/steering/nft"
 	"heraldlb.io/herald/internal/steering/proxy"
+	"heraldlb.io/herald/internal/steering/reset"
 )
 
 // steer changes the kernel's packet filter on behalf of the speaker in the same pod. It is a separate process because the speaker lacks the
@@ -132,6 +133,22 @@ func (k *kernel) Inherits() bool {
 
 func (k *kernel) Probe(t steering.Table) (steering.Outcome, error) {
 	return asAdmin(func() (steering.Outcome, error) { return k.driver.Probe(t) })
+}
+
+func (k *kernel) ProbePaths(t steering.Table, paths []steering.Path) ([]steering.Path, error) {
+	return asAdmin(func() ([]steering.Path, error) { return k.driver.ProbePaths(t, paths) })
+}
+
+func (k *kernel) ResetOrphans(t steering.Table) (done steering.Resets, again bool, err error) {
+	err = privilege.With(privilege.NetAdmin, func() (err error) {
+		done, again, err = reset.Orphans(t)
+		return err
+	})
+	return done, again, err
+}
+
+func (k *kernel) ResetBeforeShutdown(t steering.Table) (steering.Resets, error) {
+	return asAdmin(func() (steering.Resets, error) { return reset.BeforeShutdown(t) })
 }
 
 // asAdmin calls a function with the capability NET_ADMIN.

@@ -26,8 +26,9 @@ type Feature struct {
 	State FeatureState `json:"state"`
 
 	// reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-	// "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
-	// egress), or "PacketFilterNotChanged" for all other errors.
+	// "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
+	// "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
+	// reason "PeerNotAnswering" while it cannot pass packets to some nodes.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
@@ -62,6 +63,8 @@ const (
 	ReasonKernelSkipsWrites      = "KernelSkipsWrites"      // it accepts the rules, but does not change packets as they say
 	ReasonLoopbackBlocked        = "LoopbackBlocked"        // a firewall drops packets on the loopback interface
 	ReasonSourceFiltered         = "SourceFiltered"         // the network drops packets with the source address of a client
+	ReasonPacketsRewritten       = "PacketsRewritten"       // the network changes the ports of packets between nodes
+	ReasonPeerNotAnswering       = "PeerNotAnswering"       // steering is active, but probes to some nodes are lost
 	ReasonAddressNotUsable       = "AddressNotUsable"       // no pod of the node can use the address of its Service
 	ReasonPacketFilterNotChanged = "PacketFilterNotChanged" // any other error
 )

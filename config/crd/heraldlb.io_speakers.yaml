@@ -215,8 +215,9 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
-                          egress), or "PacketFilterNotChanged" for all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
+                          "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
                         maxLength: 64
                         type: string
                       state:
@@ -244,8 +245,9 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
-                          egress), or "PacketFilterNotChanged" for all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
+                          "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
                         maxLength: 64
                         type: string
                       state:
@@ -268,8 +270,9 @@ spec:
                       reason:
                         description: |-
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
-                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "AddressNotUsable" (only for
-                          egress), or "PacketFilterNotChanged" for all other errors.
+                          "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
+                          "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
                         maxLength: 64
                         type: string
                       state:

@@ -38,7 +38,7 @@ subjects: [{kind: ServiceAccount, name: herald-speaker, namespace: herald-system
 ---
 # In Herald's namespace: the gossip key, and the passwords of BGP peers, which can have any name; resourceNames may list them.
 # The DaemonSet shows which nodes have speakers, and together with the namespace, whether a steering container that
-# stops is removed.
+# stops is removed. A speaker's own pod shows whether it is replaced, or its node shuts down.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: herald-speaker}
@@ -50,7 +50,7 @@ rules:
   resources: [daemonsets]
   verbs: [list]
 - apiGroups: [""]
-  resources: [namespaces]
+  resources: [namespaces, pods]
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

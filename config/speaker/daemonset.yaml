@@ -35,6 +35,8 @@ spec:
           value: ":7481"
         - name: HERALD_STEERING_SOCKET
           value: /run/herald/steering.sock
+        - name: HERALD_POD_NAME
+          valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.name}}
         ports:
         - {name: metrics, containerPort: 7481}
         - {name: gossip-tcp, containerPort: 7947, protocol: TCP}
@@ -71,7 +73,7 @@ spec:
           runAsGroup: 0 # reads which tables iptables-legacy has
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
-          capabilities: {drop: [ALL], add: [NET_ADMIN]}
+          capabilities: {drop: [ALL], add: [NET_ADMIN, NET_RAW]}
         resources:
           requests: {cpu: 10m, memory: 32Mi}
           limits: {memory: 256Mi}

@@ -68,4 +68,21 @@ func useIPVS(t *testing.T) {
 		t.Errorf("new connections work after %v, want at most %v", took, beforeNotReady)
 	}
 	areAlive()
+
+	t.Log("n1 shuts down, and resets clients that send nothing")
+	c.moveTo("n1")
+	c.answers()
+	var silent []*probe.Holder
+	for _, a := range c.addrs {
+		h, err := probe.Hold(t.Context(), probe.HoldConfig{
+			Dial: probe.WithoutKeepAlive(c.Lab.Dialer(lab.Remote)), Address: netip.AddrPortFrom(a, app.EchoPort).String(), Count: 5})
+		c.must(err)
+		defer h.Stop()
+		silent = append(silent, h)
+	}
+	c.must(c.heraldctl("drain", "n1", "--wait", "--ignore-connections"))
+	c.must(c.Lab.Shutdown(t.Context(), "n1"))
+	for _, h := range silent {
+		wait.For(t, "all clients know", func() bool { return len(h.Report().Breaks) == 5 })
+	}
 }

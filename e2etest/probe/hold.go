@@ -293,3 +293,14 @@ func (h *Holder) Report() HoldReport {
 	slices.SortStableFunc(r.Stalls, func(a, b Stall) int { return a.From.Compare(b.From) })
 	return r
 }
+
+// WithoutKeepAlive returns a DialFunc whose TCP connections send nothing by themselves.
+func WithoutKeepAlive(dial DialFunc) DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if tcp, is := conn.(*net.TCPConn); is {
+			_ = tcp.SetKeepAlive(false) // it fails only if the connection is closed
+		}
+		return conn, err
+	}
+}

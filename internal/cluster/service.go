@@ -27,6 +27,7 @@ type Service struct {
 	IPv4, IPv6 Backends   // kube-proxy forwards each family to endpoints of the same family
 	Affinity   bool       // all connections of a client go to one endpoint
 	Ports      []int32
+	Serving    []netip.Addr // the endpoints that kube-proxy can use, sorted
 
 	TCPPorts  []uint16       // that other nodes may try
 	Clients   []netip.Prefix // that may connect; nil for all
@@ -108,6 +109,9 @@ func (s Service) With(endpoints []Endpoints) Service {
 	if s.selector && (len(s.Held) > 0 || s.Egress == v1beta1.EgressRequired) {
 		s.Pods, s.Servers = podsIn(endpoints), serversIn(endpoints, s.udp)
 	}
+	if len(s.Held) > 0 {
+		s.Serving = servingIn(endpoints)
+	}
 	if len(endpoints) == 0 && !s.selector {
 		// What serves it is not in the Kubernetes API. Cilium's gateways are an example.
 		s.IPv4.Anywhere, s.IPv6.Anywhere = true, true
@@ -135,6 +139,7 @@ func (b Backends) endsOn(node string) bool {
 func (s Service) equal(o Service) bool {
 	return s.UID == o.UID && s.Affinity == o.Affinity && s.Egress == o.Egress && maps.Equal(s.Pods, o.Pods) && maps.Equal(s.Servers, o.Servers) && slices.Equal(s.Ports, o.Ports) &&
 		slices.Equal(s.TCPPorts, o.TCPPorts) && slices.Equal(s.Clients, o.Clients) && s.Unreached == o.Unreached &&
+		slices.Equal(s.Serving, o.Serving) &&
 		slices.Equal(s.Held, o.Held) && s.IPv4.equal(o.IPv4) && s.IPv6.equal(o.IPv6) && maps.Equal(s.Labels, o.Labels)
 }
 
@@ -158,6 +163,7 @@ type Endpoints struct {
 	Service types.NamespacedName
 	Family  discoveryv1.AddressType
 	All     []Endpoint
+	Serving []netip.Addr      // of those that are Ready or Terminating
 	UDP     map[string]uint16 // the target ports, by the names of the Service's ports, if there are pods on the speaker's own node
 }
 
@@ -188,6 +194,11 @@ func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
 				}
 			}
 		}
+		if (is.Ready || is.Terminating) && len(e.Addresses) > 0 {
+			if addr, err := netip.ParseAddr(e.Addresses[0]); err == nil { // kube-proxy uses only the first one
+				out.Serving = append(out.Serving, addr)
+			}
+		}
 		out.All = append(out.All, is)
 	}
 	if slices.ContainsFunc(out.All, func(e Endpoint) bool { return len(e.Pod) > 0 }) {
@@ -213,6 +224,14 @@ func udpPorts(ports []discoveryv1.EndpointPort) map[string]uint16 {
 			out[*p.Name] = uint16(*p.Port)
 		}
 	}
+	return out
+}
+
+func servingIn(all []Endpoints) (out []netip.Addr) {
+	for _, s := range all {
+		out = append(out, s.Serving...)
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
 	return out
 }
 

@@ -80,6 +80,8 @@ const (
 const (
 	flagOutdated     = 1 << 0
 	flagNoReturnPath = 1 << 1
+	flagSawRewrite   = 1 << 2
+	flagFlushed      = 1 << 3
 )
 
 const (
@@ -158,7 +160,7 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 	if m.Lingering != (network.AddressFilter{}) {
 		all = append(all, m.Lingering[:]...)
 	}
-	all = append(all, flag(m.Outdated, flagOutdated)|flag(m.NoReturnPath, flagNoReturnPath))
+	all = append(all, m.furtherFlags())
 	if len(all) > limit {
 		b[1] |= flagExcerpt
 		return b
@@ -191,6 +193,11 @@ func (m meta) moreFlags() byte {
 		flag(m.Rules != network.NoRules, flagRules) | flag(m.Rules == network.AnsweringRules, flagAnsweringRules) |
 		flag(m.SteppedBack, flagSteppedBack) | flag(m.Echoes, flagEchoes) |
 		flag(m.Impaired.IPv4, flagImpairedIPv4) | flag(m.Impaired.IPv6, flagImpairedIPv6)
+}
+
+func (m meta) furtherFlags() byte {
+	return flag(m.Outdated, flagOutdated) | flag(m.NoReturnPath, flagNoReturnPath) |
+		flag(m.SawRewrite, flagSawRewrite) | flag(m.Flushed, flagFlushed)
 }
 
 func flag(set bool, bit byte) byte {
@@ -292,6 +299,7 @@ func decode(b []byte) (meta, error) {
 		if len(r.b) > 0 { // version 7 ends here
 			flags := r.byte()
 			m.Outdated, m.NoReturnPath = flags&flagOutdated != 0, flags&flagNoReturnPath != 0
+			m.SawRewrite, m.Flushed = flags&flagSawRewrite != 0, flags&flagFlushed != 0
 		}
 	}
 	if r.short || len(m.version) > maxVersion {

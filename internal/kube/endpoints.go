@@ -15,7 +15,7 @@ type Pod struct {
 	Port netip.AddrPort
 }
 
-// Pods reads the ready pods on nodes that a Service selects, with their first TCP port. The caches of speakers lack the addresses of most pods.
+// Pods reads the ready pods on nodes that a Service selects, with their first TCP port. The caches of speakers lack the ports.
 func (c *Client) Pods(ctx context.Context, svc types.NamespacedName) (pods []Pod, err error) {
 	var list discoveryv1.EndpointSliceList
 	err = c.Discovery.Get().Namespace(svc.Namespace).Resource("endpointslices").Param("labelSelector", discoveryv1.LabelServiceName+"="+svc.Name).Do(ctx).Into(&list)

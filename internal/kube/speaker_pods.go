@@ -42,3 +42,12 @@ func (c *Client) NamespaceEnds(ctx context.Context, name string) (bool, error) {
 	}
 	return n.DeletionTimestamp != nil, nil
 }
+
+// PodEnds reports whether a pod is being deleted.
+func (c *Client) PodEnds(ctx context.Context, namespace, name string) (bool, error) {
+	var p corev1.Pod
+	if err := c.Core.Get().Namespace(namespace).Resource("pods").Name(name).Do(ctx).Into(&p); err != nil {
+		return false, fmt.Errorf("read pod %s/%s: %w", namespace, name, err)
+	}
+	return p.DeletionTimestamp != nil, nil
+}

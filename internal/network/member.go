@@ -63,6 +63,12 @@ type Health struct {
 	// SteppedBack: probes have shown that steering does not work on the member's node. Other nodes send it only probes.
 	SteppedBack bool
 
+	// SawRewrite: the member has stepped back because it has itself seen the network change packets between nodes.
+	SawRewrite bool
+
+	// Flushed: the member's kernel has lost the rules of kube-proxy, so that even established connections reach no pod.
+	Flushed bool
+
 	// Echoes: the member's kernel sends the probes of other nodes back.
 	Echoes bool
 
@@ -121,5 +127,5 @@ func (h Health) Equal(o Health) bool {
 		slices.EqualFunc(h.Interfaces, o.Interfaces, Interface.Equal) && slices.Equal(h.Held, o.Held) && slices.Equal(h.Reached, o.Reached) &&
 		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules &&
 		h.SteppedBack == o.SteppedBack && h.Echoes == o.Echoes && h.Impaired == o.Impaired && h.Outdated == o.Outdated &&
-		h.NoReturnPath == o.NoReturnPath
+		h.NoReturnPath == o.NoReturnPath && h.SawRewrite == o.SawRewrite && h.Flushed == o.Flushed
 }

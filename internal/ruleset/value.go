@@ -39,6 +39,7 @@ var (
 
 	Invalid              = Value{"invalid", hostOrder(1)}
 	Established          = Value{"established", hostOrder(2)}
+	EstablishedOrNew     = Value{"established,new", hostOrder(2 | 8)}
 	InvalidOrNew         = Value{"invalid,new", hostOrder(1 | 8)}
 	InvalidOrEstablished = Value{"invalid,established", hostOrder(1 | 2)}
 	Reply                = Value{"reply", "\x01"}

@@ -41,6 +41,9 @@ func (s *steeringPart) features() *v1beta1.Features {
 		ReturnPath: v1beta1.Feature{State: v1beta1.FeatureUnused},
 		Outdated:   status.Outdated,
 	}
+	if status.Steers() {
+		f.Steering = featureOf(true, status.NotAsked)
+	}
 	if fault := s.returnFault(); fault.Exists() || len(status.Returned.Interfaces) > 0 {
 		f.ReturnPath = featureOf(!fault.Exists(), fault)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/serving"
 	"heraldlb.io/herald/internal/steering"
@@ -22,11 +23,19 @@ type Steering interface {
 // steeringPart distributes connections to the nodes that serve them.
 type steeringPart struct {
 	basePart
-	driver   Steering  // nil if there is none
-	wake     time.Time // when to update the table although nothing happens; zero for never
+	driver   Steering       // nil if there is none
+	wake     time.Time      // when to update the table although nothing happens; zero for never
+	table    steering.Table // the last one
+	kept     keptBy         // what table.Kept follows from
 	egress   []serving.Egress
 	relays   bool // this node may have to pass on answers to pods of other nodes
 	returned bool // answers have left by the way of their requests since this speaker was started
+}
+
+// keptBy says to which addresses this node may have kept connections.
+type keptBy struct {
+	lingering network.AddressFilter
+	draining  bool
 }
 
 // SteerBy makes the loop steer connections to the nodes that serve them. It must be called right before Run.
@@ -70,7 +79,7 @@ func (s *steeringPart) update(c *changes) time.Time {
 		}
 		return time.Time{}
 	}
-	s.driver.Count(s.draining || s.state.Nodes[s.node].Draining)
+	s.driver.Count(s.keptBy().draining)
 	due := !s.wake.IsZero() && !c.now.Before(s.wake)
 	status := s.status()
 	s.returned = s.returned || len(status.Returned.Interfaces) > 0
@@ -84,10 +93,42 @@ func (s *steeringPart) update(c *changes) time.Time {
 		s.relays = len(t.Egress.Addresses) > 0
 		t.Return = s.returnPath(t.Addresses)
 		t.Neighbors = s.serving.Neighbors(t.Links, t.Return.Interfaces)
-		s.driver.Steer(t)
+		t.Paths = s.serving.Paths(t, s.likelyEntries())
+		s.steer(t)
 	}
+	s.updateKept()
 	s.published.steering = s.status()
 	return s.wake
+}
+
+// likelyEntries returns the interfaces on which requests arrive. If no router is on a link, they come by the default route.
+func (s *steeringPart) likelyEntries() []string {
+	if known := s.entries(); len(known) > 0 {
+		return known
+	}
+	return s.published.exits
+}
+
+// leave tells the container which connections to reset if the node shuts down.
+func (s *steeringPart) leave(bgp.Departure) { s.updateKept() }
+
+func (s *steeringPart) keptBy() keptBy {
+	return keptBy{s.status().Lingering, s.draining || s.state.Nodes[s.node].Draining}
+}
+
+// updateKept updates the last table if this node keeps the connections to other addresses.
+func (s *steeringPart) updateKept() {
+	if len(s.table.Addresses) > 0 && s.kept != s.keptBy() {
+		s.steer(s.table)
+	}
+}
+
+// steer completes a table, and passes it to the container.
+func (s *steeringPart) steer(t steering.Table) {
+	s.kept = s.keptBy()
+	t.Kept = s.serving.Kept(t, s.kept.lingering, s.kept.draining)
+	s.table = t
+	s.driver.Steer(t)
 }
 
 func (s *steeringPart) renewHealth(h *network.Health) {
@@ -104,7 +145,7 @@ func (s *steeringPart) addHealth(h *network.Health) {
 	h.Steers = status.Steers() && !s.rulesEnd
 	h.Echoes = status.Phase == steering.Following && status.Verdict.Echoes && !s.rulesEnd
 	h.SteppedBack, h.NoReturnPath = status.Verdict.Fault.Exists(), status.Returned.Off
-	h.Impaired = s.impaired()
+	h.Impaired, h.Flushed, h.SawRewrite = s.impaired(), status.Flushed, status.Verdict.Fault == steering.Rewritten(s.node)
 	h.Rules = network.NoRules
 	if status.Verdict.Works && !s.rulesEnd { // the rules stay in the kernel while the container restarts or hangs
 		h.Rules = network.AnsweringRules

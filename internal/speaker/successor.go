@@ -2,30 +2,53 @@ package speaker
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/steering"
 )
 
-// Timing of SteeringEnds. A speaker that stops waits for it, and its pod has 10 seconds.
+// Timing of Ending. A speaker that stops waits for it, and its pod has 10 seconds.
 const (
 	answerTimeout = 2 * time.Second // for all requests together
 	deniedPause   = 500 * time.Millisecond
 	deniedTries   = 3
 )
 
-// SteeringEnds reports whether the steering container beside this speaker is the last one on this node: Herald is being deleted, or its DaemonSet
+// Ending returns why this speaker is stopped. pod is the name of its pod, or empty if that is unknown.
+func (c *Cluster) Ending(ctx context.Context, namespace, pod string) steering.Ending {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	stays := make(chan bool, 1)
+	go func() { stays <- pod != "" && c.podStays(ctx, namespace, pod) }()
+	switch {
+	case c.steeringEnds(ctx, namespace):
+		return steering.Removal
+	case <-stays:
+		return steering.Shutdown
+	}
+	return steering.Restart
+}
+
+// podStays reports whether nobody has deleted a pod. An API server that refuses connections has not just done so. It may be
+// shutting down with this node.
+func (c *Cluster) podStays(ctx context.Context, namespace, name string) bool {
+	ends, err := c.client.PodEnds(ctx, namespace, name)
+	return err == nil && !ends || errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// steeringEnds reports whether the steering container beside this speaker is the last one on this node: Herald is being deleted, or its DaemonSet
 // no longer has the container or the node. Otherwise, the container only restarts, which is also assumed if nobody knows.
-func (c *Cluster) SteeringEnds(ctx context.Context, namespace string) bool {
+func (c *Cluster) steeringEnds(ctx context.Context, namespace string) bool {
 	if !c.steered { // this speaker could not read a DaemonSet with the container
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
 	for try := 1; ; try++ {
 		pods, err := c.client.SpeakerPods(ctx, namespace)
 		if err == nil {

@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // A steering container that is removed leaves nothing on its node, and one that restarts keeps what the kernel remembers of connections.
@@ -64,10 +66,47 @@ func TestSteeringEndsWithItsDaemonSet(t *testing.T) {
 				tc.when(api, d)
 				api.Create("daemonsets", d)
 				synctest.Wait()
-				if got := c.SteeringEnds(t.Context(), namespace); got != tc.ends {
+				if got := c.Ending(t.Context(), namespace, "") == steering.Removal; got != tc.ends {
 					t.Errorf("the steering container is the last one on this node: %t, want %t", got, tc.ends)
 				}
 			})
+		})
+	}
+}
+
+func TestSpeakerWhosePodStaysExpectsAShutdown(t *testing.T) {
+	const namespace, name = "herald-system", "herald-speaker-x"
+	answers := func(after time.Duration, code int) func(*kubetest.API) {
+		return func(api *kubetest.API) {
+			api.Fault(func(*http.Request) int {
+				time.Sleep(after)
+				return code
+			})
+		}
+	}
+	for story, c := range map[string]struct {
+		pod  string
+		when func(*kubetest.API)
+		want steering.Ending
+	}{
+		"nobody has deleted it":                {name, answers(0, 0), steering.Shutdown},
+		"it is replaced":                       {name, func(api *kubetest.API) { api.Delete("pods", namespace, name) }, steering.Restart},
+		"it was deleted by force":              {"herald-speaker-y", answers(0, 0), steering.Restart},
+		"the manifest does not name it":        {"", answers(0, 0), steering.Restart},
+		"the role is that of an older version": {name, answers(0, http.StatusForbidden), steering.Restart},
+		"the API server is slow":               {name, answers(2*answerTimeout, 0), steering.Restart},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			api := kubetest.New(t)
+			api.Create("nodes", readyNode("n1", "192.0.2.11"))
+			running := metav1.ObjectMeta{Namespace: namespace, Name: name, Finalizers: []string{"example.com/containers"}}
+			api.Create("pods", &corev1.Pod{ObjectMeta: running})
+			cluster := reads(t, api)
+			c.when(api)
+			if got := cluster.Ending(t.Context(), namespace, c.pod); got != c.want {
+				t.Errorf("%s: the ending is %d, want %d", story, got, c.want)
+			}
+			time.Sleep(2 * answerTimeout) // until a slow API server has answered
 		})
 	}
 }

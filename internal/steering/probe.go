@@ -26,6 +26,13 @@ type Subnet struct {
 	IPv4      bool
 }
 
+func (s Subnet) family() v1beta1.IPFamily {
+	if s.IPv4 {
+		return v1beta1.IPv4
+	}
+	return v1beta1.IPv6
+}
+
 // ProbeAddresses returns the destinations of probes: the first address of each IP version.
 func (t Table) ProbeAddresses() []netip.Addr {
 	first := map[bool]netip.Addr{}
@@ -56,7 +63,7 @@ func (t Table) Undistributed() Table {
 
 // Outcome is what has become of the probes of one round.
 type Outcome struct {
-	// Fault is why probes do not leave this node as they should. None were sent to neighbors then.
+	// Fault is why this node must not steer, whatever its neighbors answer. No probes were sent to neighbors then.
 	Fault Fault
 	// Returned are the subnets on which a probe has come back.
 	Returned []Subnet
@@ -114,11 +121,14 @@ func (j *Judge) Add(o Outcome, now time.Time) {
 func (j *Judge) Undecided() bool { return !j.failing.IsZero() && !j.Fault.Exists() }
 
 func (n Neighbors) fault() Fault {
-	family := v1beta1.IPv6
-	if n.IPv4 {
-		family = v1beta1.IPv4
-	}
 	const format = "the network of %s drops %s packets with a foreign source address, as port security or IP source guard does: " +
 		"none came back from %s"
-	return Fault{v1beta1.ReasonSourceFiltered, fmt.Sprintf(format, n.Interface, family, strings.Join(n.Nodes, ", "))}
+	return Fault{v1beta1.ReasonSourceFiltered, fmt.Sprintf(format, n.Interface, n.family(), strings.Join(n.Nodes, ", "))}
+}
+
+// Rewritten returns the fault of a network on which a node has seen a packet come back with another source port.
+func Rewritten(witness string) Fault {
+	const format = "the network changes the source ports of packets between nodes, as node %s has seen: " +
+		"a host of virtual machines does that if it forwards ports and has bridge-nf-call-iptables=1"
+	return Fault{v1beta1.ReasonPacketsRewritten, fmt.Sprintf(format, witness)}
 }

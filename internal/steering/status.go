@@ -31,6 +31,18 @@ const (
 	Silent
 )
 
+// Ending is why a speaker ends.
+type Ending int
+
+const (
+	// Restart: the node goes on, and so do its rules and connections. This is also assumed if nobody knows.
+	Restart Ending = iota
+	// Removal: no other steering container follows on this node.
+	Removal
+	// Shutdown: nobody has deleted the pod. If its steering container is stopped too, the node shuts down.
+	Shutdown
+)
+
 // Status is what a speaker knows of its steering container.
 type Status struct {
 	Phase Phase
@@ -40,6 +52,8 @@ type Status struct {
 	Outdated bool
 	// Verdict is what probes have shown of the rules. Until the container answers, those of an earlier one are assumed to work.
 	Verdict Verdict
+	// NotAsked names the holders that searches skip.
+	NotAsked Fault
 	// Returned says by which way answers leave.
 	Returned Returned
 	// Flushed means that the kernel has lost the rules of kube-proxy, so that traffic for Services reaches no pod.
@@ -90,4 +104,11 @@ func (s Status) SteeringFault() Fault {
 		return s.Verdict.Fault
 	}
 	return s.Fault
+}
+
+// Resets is how many kept connections a node has ended.
+type Resets struct {
+	Sent int
+	// Unanswered got no reset, because neither the client nor the pod has told the sequence numbers.
+	Unanswered int
 }

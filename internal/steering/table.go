@@ -29,10 +29,26 @@ type Table struct {
 	Served map[netip.Addr]bool
 	// Neighbors get probes. Only links on which requests arrive are probed.
 	Neighbors []Neighbors `json:",omitempty"`
+	// Paths get probes too. They lead to the nodes in the Searches for the Served addresses.
+	Paths []Path `json:",omitempty"`
+	// Unattended are the nodes that answer, but have no speaker.
+	Unattended []string `json:",omitempty"`
+	// Silent are the Paths whose probes are lost. Searches skip their nodes. The container sets it.
+	Silent []Path `json:"-"`
+	// RewrittenAt is another node that has seen the network rewrite packets, or empty.
+	RewrittenAt string `json:",omitempty"`
+	// Kept are the addresses to which this node may have connections that only steering keeps alive. It also has to end them.
+	Kept map[netip.Addr]Pods `json:",omitempty"`
 	// Withheld means that this node neither searches nor answers searches (see Withhold).
 	Withheld bool `json:"-"`
 	Egress   Egress
 	Return   Return
+}
+
+// Pods are the pods behind an address. Both lists are sorted.
+type Pods struct {
+	Serving []netip.Addr `json:",omitempty"` // on any node
+	OnNode  []netip.Addr `json:",omitempty"` // on this node, whether or not they serve
 }
 
 // EntryNode replaces the name of a set: the entry node serves the address.

@@ -46,6 +46,7 @@ chart says.
 {{- else }}
 {{- $_ := set $env "HERALD_METRICS_BIND" ":7481" }}
 {{- $_ := set $env "HERALD_NODE_NAME" (dict "valueFrom" (dict "fieldRef" (dict "apiVersion" "v1" "fieldPath" "spec.nodeName"))) }}
+{{- $_ := set $env "HERALD_POD_NAME" (dict "valueFrom" (dict "fieldRef" (dict "apiVersion" "v1" "fieldPath" "metadata.name"))) }}
 {{- if ne $values.failureDetection "fast" }}{{ $_ := set $env "HERALD_FAILURE_DETECTION" $values.failureDetection }}{{ end }}
 {{- $container := include "herald.steering" $values | fromJson }}
 {{- if or $container.steers $container.returns }}{{ $_ := set $env "HERALD_STEERING_SOCKET" "/run/herald/steering.sock" }}{{ end }}

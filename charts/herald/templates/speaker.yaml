@@ -93,7 +93,7 @@ spec:
           runAsGroup: 0 # reads which tables iptables-legacy has
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
-          capabilities: {drop: [ALL], add: [NET_ADMIN]}
+          capabilities: {drop: [ALL], add: [NET_ADMIN, NET_RAW]}
         resources: {{ toYaml .Values.steering.resources | nindent 10 }}
         {{- end }}
       {{- if or .Values.metrics.tlsSecret $kernel }}

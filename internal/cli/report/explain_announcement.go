@@ -191,7 +191,11 @@ func (e *explainer) connections(o planner.Outlook) {
 func (e *explainer) breakingConnections(addr netip.Addr) {
 	step := Step{Title: "Connections", Address: addr.String(), Verdict: VerdictOK}
 	for _, sp := range e.Speakers {
-		if f := sp.Status.Features; f != nil && f.Steering.State == v1beta1.FeatureUnavailable && e.owns(sp.Name, addr) {
+		switch f := sp.Status.Features; {
+		case f == nil || !e.owns(sp.Name, addr):
+		case f.Steering.Reason == v1beta1.ReasonPeerNotAnswering:
+			step.add(fmt.Sprintf("can break when they move to node %s: %s", sp.Name, f.Steering.Message))
+		case f.Steering.State == v1beta1.FeatureUnavailable:
 			step.add(fmt.Sprintf("break when they move, because node %s does not steer: %s", sp.Name, f.Steering.Message))
 		}
 	}

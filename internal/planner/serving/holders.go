@@ -120,14 +120,14 @@ func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
 	}
 	slices.Sort(nodes)
 	for _, node := range slices.Compact(nodes) {
-		switch p, alive := f.peers[node]; {
-		case !alive || p.unknownRules || p.SteppedBack || f.isCutOff(node, addr):
+		switch p := f.peers[node]; {
+		case !f.isAsked(node, addr):
 		case p.rules == network.AnsweringRules:
 			out.Ask = append(out.Ask, node)
 		case p.rules == network.PassingRules:
 			out.Copy = append(out.Copy, node)
 		// Only one node without rules can be asked.
-		case (out.Last == "" || f.left(node, h).After(f.left(out.Last, h))) && f.resets(node, addr):
+		case out.Last == "" || f.left(node, h).After(f.left(out.Last, h)):
 			out.Last = node
 		}
 	}
@@ -141,29 +141,6 @@ func (f search) left(node string, h *holders) time.Time {
 		return lost
 	}
 	return h.former[node]
-}
-
-// isCutOff reports whether a node has lost the network on which the clients of an address are. It could still be asked on another
-// one, but its answers would not arrive, and the client would hang.
-func (f search) isCutOff(node string, addr netip.Addr) bool {
-	p := f.peers[node]
-	if !p.reports || !p.hasLostLink() {
-		return false
-	}
-	e := f.cluster.ElectorateOf(addr)
-	fact := e.Fact(node)
-	onLink := len(e.Advertisements) > 0 && fact != nil && fact.Candidate.Reachable && !fact.Candidate.LinkSilent
-	routed := len(f.cluster.RoutedBy(addr, f.cluster.Holders[addr])) > 0 && !p.Unheard
-	return !onLink && !routed
-}
-
-// resets reports whether a node without rules resets a connection to an address that it does not know. Without an endpoint, or
-// without kube-proxy, it drops the packet, and the client hangs.
-func (f search) resets(node string, addr netip.Addr) bool {
-	if f.peers[node].ServicePathDown {
-		return false
-	}
-	return f.cluster.ReachOf(addr) != cluster.ReachSome || slices.Contains(f.withEndpoints(addr), node)
 }
 
 // withEndpoints returns the nodes with endpoints for an address whose externalTrafficPolicy is Local; sorted.

@@ -74,6 +74,8 @@ func TestNodeIsAskedUntilItReportsNoConnections(t *testing.T) {
 		returning change = func(m *network.Member) { m.Health.Steers, m.Health.Rules = false, network.PassingRules }
 		earliest  change = func(m *network.Member) { m.Health.Rules = network.NoRules }
 		stepsBack change = func(m *network.Member) { removed(m); m.Health.SteppedBack = true }
+		noProxy   change = func(m *network.Member) { m.Health.ServicePathDown = true }
+		flushed   change = func(m *network.Member) { noProxy(m); m.Health.Flushed = true }
 		unplugged change = func(m *network.Member) { m.Health.Interfaces = []network.Interface{on("mgmt0", "198.18.0.0/24")} }
 		plugged   change = func(m *network.Member) {
 			m.Health.Interfaces = append(slices.Clone(m.Health.Interfaces), on("mgmt0", "198.18.0.0/24"))
@@ -99,6 +101,7 @@ func TestNodeIsAskedUntilItReportsNoConnections(t *testing.T) {
 		"it has never had the address, nor the container": {{0, "n1", removed, nobody}, {time.Minute, "n1", starting, nobody}},
 		"it loses the container":                          {{0, "n3", nil, ask}, {0, "n3", removed, last}},
 		"its probes are lost":                             {{0, "n3", nil, ask}, {0, "n3", stepsBack, nobody}},
+		"it loses kube-proxy, and then its rules":         {{0, "n3", noProxy, ask}, {0, "n1", flushed, nobody}},
 		"it loses the clients' network":                   {{0, "n3", plugged, ask}, {0, "n1", unplugged, nobody}, {0, "n1", plugged, ask}},
 		"it returns to 9a0b47c":                           {{0, "n1", nil, nobody}, {0, "n1", returning, copies}, {0, "n1", earlier, copies}},
 		"it is upgraded from 9a0b47c":                     {{0, "n3", earlier, copies}, {0, "n3", starting, copies}, {0, "n3", nil, ask}},

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"iter"
 	"net/netip"
 	"slices"
 
@@ -9,26 +10,34 @@ import (
 )
 
 // Neighbors returns the nodes to which this one sends probes. links are those of Update, and requests arrive on the interfaces
-// entries. If no other node is on one of these, searches use the first link. A link that is down or silent is not probed, because
-// the cause is known.
+// entries.
 func (s *Planner) Neighbors(links []steering.Link, entries []string) (out []steering.Neighbors) {
-	probed := slices.DeleteFunc(slices.Clone(links), func(l steering.Link) bool { return !slices.Contains(entries, l.Interface) })
-	if len(probed) == 0 {
-		probed = links[:min(len(links), 1)]
-	}
-	usable := s.cluster.Members[s.cluster.Self].Health.Interfaces
-	for _, l := range probed {
-		at := slices.IndexFunc(usable, func(i network.Interface) bool { return i.Name == l.Interface })
-		if at < 0 || usable[at].Silent {
-			continue
-		}
-		for _, own := range []netip.Addr{usable[at].IPv4, usable[at].IPv6} {
+	for l, i := range s.probed(links, entries) {
+		for _, own := range []netip.Addr{i.IPv4, i.IPv6} {
 			if nodes := s.echoing(l, own); len(nodes) > 0 {
 				out = append(out, steering.Neighbors{Subnet: steering.Subnet{Interface: l.Interface, IPv4: own.Is4()}, Nodes: nodes})
 			}
 		}
 	}
 	return out
+}
+
+// probed yields the links that searches use, with this node's interfaces: those on which requests arrive, or else the first one.
+// A link that is down or silent is not probed, because the cause is known.
+func (s *Planner) probed(links []steering.Link, entries []string) iter.Seq2[steering.Link, network.Interface] {
+	used := slices.DeleteFunc(slices.Clone(links), func(l steering.Link) bool { return !slices.Contains(entries, l.Interface) })
+	if len(used) == 0 {
+		used = links[:min(len(links), 1)]
+	}
+	usable := s.cluster.Members[s.cluster.Self].Health.Interfaces
+	return func(yield func(steering.Link, network.Interface) bool) {
+		for _, l := range used {
+			at := slices.IndexFunc(usable, func(i network.Interface) bool { return i.Name == l.Interface })
+			if at >= 0 && !usable[at].Silent && !yield(l, usable[at]) {
+				return
+			}
+		}
+	}
 }
 
 // echoing returns some nodes on a link that send probes back, for the IP version of this node's address there. Those that steer

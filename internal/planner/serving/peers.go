@@ -24,6 +24,9 @@ type peer struct {
 	unknownRules bool
 	// echoes means that its speaker is there, and its kernel sends probes back.
 	echoes bool
+	// outOfCluster means that its kernel answers, but it has lost the cluster's network, or both its speaker and its kubelet.
+	// It may reboot unnoticed, so this lasts until its speaker knows which rules it has.
+	outOfCluster bool
 	// mostInterfaces is how many interfaces it has had at the same time.
 	mostInterfaces int
 }
@@ -33,10 +36,10 @@ func (p peer) hasLostLink() bool {
 }
 
 // updatePeers updates the other nodes. A node that was dead is new when it returns, because its kernel may have started anew.
-func (s *Planner) updatePeers(now time.Time) {
+func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 	before := s.peers
 	s.peers = map[string]peer{}
-	update := func(m network.Member, present bool) {
+	update := func(m network.Member, present, outOfCluster bool) {
 		p, known := before[m.Node]
 		if p.rules != network.NoRules && m.Health.Rules == network.NoRules {
 			p.lostRules = now
@@ -53,20 +56,22 @@ func (s *Planner) updatePeers(now time.Time) {
 			p.returned = now
 		}
 		p.Health, p.reports, p.echoes = m.Health, present && m.Health.Steers, present && m.Health.Echoes
+		isBack := present && (m.Health.Steers || m.Health.Rules == network.NoRules)
+		p.outOfCluster = outOfCluster || p.outOfCluster && !isBack
 		p.mostInterfaces = max(p.mostInterfaces, len(p.Interfaces))
 		s.peers[m.Node] = p
 	}
-	for _, m := range s.unattended {
-		update(m, false)
-	}
 	for _, g := range s.cluster.Gone {
 		if may, _ := s.cluster.MayServe(g); may {
-			update(g.Member, false)
+			update(g.Member, false, s.isLeftBehind(g, now, soon))
 		}
+	}
+	for _, m := range s.unattended { // they answer on the ring's network
+		update(m, false, s.cluster.Nodes[m.Node].NotReady)
 	}
 	for name, m := range s.cluster.Members {
 		if len(m.Health.Interfaces) > 0 && name != s.cluster.Self {
-			update(m, true)
+			update(m, true, false)
 		}
 	}
 }

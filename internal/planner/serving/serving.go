@@ -56,7 +56,7 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 		s.started = now
 	}
 	settled := s.updateKernels(now, soon)
-	s.updatePeers(now)
+	s.updatePeers(now, soon)
 	if !s.cluster.Steady {
 		soon(s.cluster.Reunited.Add(cluster.PartingTime))
 	}
@@ -73,6 +73,10 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 			t.Sets[name], t.Addresses[addr] = set, name
 		}
 	}
+	for _, m := range s.unattended {
+		t.Unattended = append(t.Unattended, m.Node)
+	}
+	t.RewrittenAt = s.rewrittenAt(t.Links)
 	s.addSearches(&t, now, soon)
 	return t, wake
 }

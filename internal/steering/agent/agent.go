@@ -18,18 +18,19 @@ type request struct {
 	Table *steering.Table `json:"table,omitempty"`
 	// Count requests the number of connections that this node serves.
 	Count bool `json:"count,omitempty"`
-	// Last says that no other server follows this one on the node.
-	Last bool `json:"last,omitempty"`
+	// Ending says why the speaker is about to end.
+	Ending steering.Ending `json:"ending,omitempty"`
 	// Ping only asks for an answer. It comes from a liveness probe.
 	Ping bool `json:"ping,omitempty"`
 }
 
 type response struct {
-	// News means that this is no answer: the speaker is to ask again, because the Verdict has changed.
+	// News means that this is no answer: the speaker is to ask again, because the Verdict or NotAsked has changed.
 	News bool `json:"news,omitempty"`
 	// Fault is why the kernel does not follow the Table.
 	Fault       steering.Fault   `json:"fault,omitzero"`
 	Verdict     steering.Verdict `json:"verdict,omitzero"`
+	NotAsked    steering.Fault   `json:"notAsked,omitzero"`
 	Packets     steering.Packets `json:"packets"`
 	Connections int              `json:"connections,omitempty"`
 	PortUse     steering.PortUse `json:"portUse"`
@@ -51,6 +52,13 @@ type Kernel interface {
 	Inherits() bool
 	// Probe sends probes through the rules of a Table. It runs at the same time as other methods.
 	Probe(steering.Table) (steering.Outcome, error)
+	// ProbePaths probes some of the Table's paths, and returns those that do not work. It runs at the same time as other methods.
+	ProbePaths(steering.Table, []steering.Path) (lost []steering.Path, err error)
+	// ResetOrphans resets the kept connections whose pods are gone, and reports whether others may follow without a new Table.
+	// It takes seconds, and runs at the same time as other methods.
+	ResetOrphans(steering.Table) (done steering.Resets, again bool, err error)
+	// ResetBeforeShutdown likewise resets the kept connections that nobody else closes when the node shuts down.
+	ResetBeforeShutdown(steering.Table) (steering.Resets, error)
 	// Renew extends the time for which the rules work. After an error, Apply is called.
 	Renew() error
 	// Packets returns how many packets this node has forwarded so far.

@@ -34,8 +34,12 @@ type kernel struct {
 	ended    bool // all connections
 	inherits bool
 	outcome  steering.Outcome // of each round of probes
-	slowness time.Duration    // of Apply
-	reading  chan struct{}    // PortUse receives twice, when it begins and when it ends; nil if it does not wait
+	lost     []steering.Path
+	podEnds  bool          // a pod with kept connections is ending
+	orphans  int           // the calls of ResetOrphans
+	wasReset bool          // before a shutdown
+	slowness time.Duration // of Apply
+	reading  chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
 }
 
 func (k *kernel) Flushed() bool {
@@ -58,6 +62,21 @@ func (k *kernel) Probe(steering.Table) (steering.Outcome, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.outcome, nil
+}
+
+func (k *kernel) ProbePaths(steering.Table, []steering.Path) (lost []steering.Path, err error) {
+	k.change(func() { lost = k.lost })
+	return lost, nil
+}
+
+func (k *kernel) ResetOrphans(steering.Table) (done steering.Resets, again bool, err error) {
+	k.change(func() { k.orphans, again = k.orphans+1, k.podEnds })
+	return done, again, nil
+}
+
+func (k *kernel) ResetBeforeShutdown(steering.Table) (done steering.Resets, err error) {
+	k.change(func() { k.wasReset = true })
+	return done, nil
 }
 
 func (k *kernel) change(f func()) {
@@ -251,7 +270,7 @@ func TestServerLeavesAfterItsSpeaker(t *testing.T) {
 		c.Steer(steering.Table{Self: "n1", Nodes: []string{"n1"}})
 		wait.AtMost(t, 10*time.Second, "a change arrives after the server was stopped", func() bool { _, n := k.last(); return n == 2 })
 		if last {
-			c.Remove(t.Context())
+			c.Leave(t.Context(), steering.Removal)
 		}
 		if k.isRemoved() {
 			t.Error("the rules are removed before the speaker has left")

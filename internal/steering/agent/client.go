@@ -38,14 +38,14 @@ type Client struct {
 	logger  log.Logger
 	changed chan struct{}
 	wake    chan struct{} // there is a new request
-	removes chan struct{} // the server knows that it is the last one
+	told    chan struct{} // the server knows of the ending
 	metrics metrics
 
 	mu       sync.Mutex
 	table    *steering.Table
 	followed *steering.Table // the last one that the server has answered to
 	counts   bool
-	last     bool            // see Remove
+	ending   steering.Ending
 	answered steering.Status // as the last answer says
 	owed     time.Time       // since when the server owes an answer; zero if it owes none
 	aging    *time.Timer     // for when that changes the status
@@ -59,7 +59,7 @@ func NewClient(path string, logger log.Logger, reg prometheus.Registerer) *Clien
 		dial:     func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", path) },
 		answered: steering.Status{Verdict: steering.Verdict{Works: true}}, // the rules of an earlier server may
 		logger:   logger, metrics: newMetrics(reg),
-		changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), removes: make(chan struct{}, 1),
+		changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), told: make(chan struct{}, 1),
 	}
 	c.status = c.answered
 	c.aging = time.AfterFunc(silentAfter, func() { c.update(func() {}) })
@@ -87,13 +87,15 @@ func (c *Client) Count(connections bool) {
 	}
 }
 
-// Remove makes the server remove the rules when it ends, because no other one follows it on this node. It returns when the server knows that, or when
-// ctx is done.
-func (c *Client) Remove(ctx context.Context) {
-	c.update(func() { c.last = true })
+// Leave tells the server why the speaker ends. It returns when the server knows that, or when ctx is done.
+func (c *Client) Leave(ctx context.Context, why steering.Ending) {
+	if why == steering.Restart {
+		return
+	}
+	c.update(func() { c.ending = why })
 	idle.Notify(c.wake)
 	select {
-	case <-c.removes:
+	case <-c.told:
 	case <-ctx.Done():
 	}
 }
@@ -259,8 +261,8 @@ func (c *Client) nextRequest(sent *steering.Table) (r request, due bool) {
 		if c.table != sent {
 			r.Table = c.table
 		}
-		r.Count, r.Last = c.counts, c.last
-		if due = c.table != nil || r.Last; due {
+		r.Count, r.Ending = c.counts, c.ending
+		if due = c.table != nil || r.Ending != steering.Restart; due {
 			c.owe()
 		}
 	})
@@ -269,14 +271,15 @@ func (c *Client) nextRequest(sent *steering.Table) (r request, due bool) {
 
 // record evaluates the answer to a request. sent is the Table that the server has.
 func (c *Client) record(r request, answer response, sent *steering.Table) {
-	if r.Last {
-		idle.Notify(c.removes)
+	if r.Ending != steering.Restart {
+		idle.Notify(c.told)
 	}
 	c.update(func() {
 		c.owed, c.followed = time.Time{}, sent
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
 		s.Flushed, s.Lingering, s.Connections, s.Counted = answer.Flushed, answer.Lingering, answer.Connections, r.Count
+		s.NotAsked = answer.NotAsked
 		if r.Table != nil {
 			s.Exits = r.Table.Egress.Pods
 		}

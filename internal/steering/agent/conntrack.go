@@ -91,18 +91,7 @@ func (s *server) updatePortUse(ctx context.Context) {
 // updateLingering looks for lingering connections after this node has stopped serving an address, and now and then.
 func (s *server) updateLingering(ctx context.Context) {
 	var next time.Time // no reading before this time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.stopped:
-		case <-time.After(lingeringInterval):
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(max(time.Until(next), steering.Settling)): // until all nodes send new connections elsewhere
-		}
+	for waitToRead(ctx, s.stopped, time.After(lingeringInterval), next) {
 		s.mu.Lock()
 		table, steers := s.table, s.tables > 0 && !s.fault.Exists()
 		s.mu.Unlock()
@@ -122,6 +111,21 @@ func (s *server) updateLingering(ctx context.Context) {
 			s.unread = network.AddressFilter{}
 		}
 		s.mu.Unlock()
+	}
+}
+
+// waitToRead waits for a change or a timer, and then until the kernel's table may be read. It returns false if ctx is done.
+func waitToRead(ctx context.Context, changed <-chan struct{}, timer <-chan time.Time, notBefore time.Time) bool {
+	select {
+	case <-ctx.Done():
+	case <-changed:
+	case <-timer:
+	}
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(max(time.Until(notBefore), steering.Settling)): // until all nodes send new connections elsewhere
+		return true
 	}
 }
 

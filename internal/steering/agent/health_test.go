@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -22,6 +23,7 @@ import (
 type pod struct {
 	*Client
 	kernel *kernel
+	server *server
 
 	mu      sync.Mutex
 	stopped bool          // the container does not start
@@ -47,6 +49,7 @@ func newPod(t *testing.T, k *kernel) *pod {
 	p := &pod{Client: NewClient("", log.NewNopLogger(), prometheus.NewRegistry()), kernel: k, thawed: make(chan struct{})}
 	close(p.thawed)
 	s := newServer(k, log.NewNopLogger())
+	p.server = s
 	p.dial = func(ctx context.Context) (net.Conn, error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -59,6 +62,8 @@ func newPod(t *testing.T, k *kernel) *pod {
 		return client, nil
 	}
 	go s.probe(t.Context())
+	go s.probePaths(t.Context())
+	go s.resetOrphans(t.Context())
 	go p.Run(t.Context())
 	return p
 }
@@ -171,6 +176,36 @@ func TestNodeSteersOnlyWhileProbesComeBack(t *testing.T) {
 			reported := s.Steers() == step.steers && s.SteeringFault().Reason == step.reason && s.Verdict.Echoes == step.echoes
 			if !reported || p.withholds() == step.steers {
 				t.Errorf("%s: the kernel withholds: %t, and the speaker knows %+v", step.story, p.withholds(), s)
+			}
+		}
+	})
+}
+
+func TestHolderIsAskedOnlyWhileProbesComeBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := tableWith("n2", "n3")
+		table.Paths = []steering.Path{{Subnet: lan, Node: "n2"}, {Subnet: lan, Node: "n3"}}
+		n2 := table.Paths[:1]
+		k := &kernel{lost: n2}
+		p := newPod(t, k)
+		p.Steer(table)
+		for _, step := range []struct {
+			story  string
+			lost   []steering.Path
+			after  time.Duration
+			silent []steering.Path
+		}{
+			{"n2 may not know this node yet", n2, time.Second, nil},
+			{"it has never answered", n2, 2 * time.Second, n2},
+			{"it answers", nil, time.Second, nil},
+			{"its firewall is reloaded", n2, steering.Patience - time.Second, nil},
+			{"its rules do not return", n2, 2 * renewInterval, n2},
+		} {
+			k.change(func() { k.lost = step.lost })
+			s := p.after(step.after)
+			applied, _ := k.last()
+			if !slices.Equal(applied.Silent, step.silent) || !s.Steers() || s.NotAsked != steering.NotAsked(step.silent) {
+				t.Errorf("%s: the kernel skips %v, and the speaker knows %+v", step.story, applied.Silent, s)
 			}
 		}
 	})

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/go-kit/log/level"
@@ -58,7 +59,7 @@ func (s *server) probe(ctx context.Context) {
 
 // probedAlike reports whether the same probes are sent for two Tables.
 func probedAlike(x, y steering.Table) bool {
-	return reflect.DeepEqual(x.Neighbors, y.Neighbors) && (len(x.Addresses) == 0) == (len(y.Addresses) == 0)
+	return reflect.DeepEqual(x.Neighbors, y.Neighbors) && x.RewrittenAt == y.RewrittenAt && (len(x.Addresses) == 0) == (len(y.Addresses) == 0)
 }
 
 // conclude adds an outcome to the verdict. If that changes, so do the rules. It is called with the lock held.
@@ -73,12 +74,60 @@ func (s *server) conclude(o steering.Outcome) {
 		level.Info(s.logger).Log("msg", "steering works now")
 	}
 	if s.judge.Works != before.Works {
-		s.unknown = true
+		s.unknown, s.paths = true, steering.Paths{}.Of(s.table)
 		_ = s.applyTable() // after an error, the next request applies it again
 	}
+	s.notifySpeakers()
+}
+
+func (s *server) notifySpeakers() {
 	for news := range s.speakers {
 		idle.Notify(news)
 	}
+}
+
+// probePaths probes the paths to holders that are due after each request, and goes on while some are doubtful.
+func (s *server) probePaths(ctx context.Context) {
+	var again <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.pathsDue:
+		case <-again:
+		}
+		s.mu.Lock()
+		table, due, steers := s.table, s.paths.Due(time.Now()), s.judge.Works && !s.fault.Exists()
+		s.mu.Unlock()
+		if !steers || len(due) == 0 {
+			continue
+		}
+		lost, err := s.kernel.ProbePaths(table, due)
+		if err != nil { // a firewall's reload has removed the tables
+			continue
+		}
+		s.mu.Lock()
+		if s.concludePaths(due, lost); s.paths.Undecided() {
+			again = time.After(retryInterval)
+		}
+		s.mu.Unlock()
+	}
+}
+
+// concludePaths adds the outcome of a round. If other paths are silent then, it changes the rules. It is called with the lock held.
+func (s *server) concludePaths(probed, lost []steering.Path) {
+	before := s.paths.Silent()
+	s.paths.Add(probed, lost, time.Now())
+	switch silent := s.paths.Silent(); {
+	case slices.Equal(before, silent):
+		return
+	case len(silent) > 0:
+		level.Warn(s.logger).Log("msg", "some nodes are not asked for their connections", "err", steering.NotAsked(silent))
+	default:
+		level.Info(s.logger).Log("msg", "all nodes are asked for their connections again")
+	}
+	_ = s.applyTable() // after an error, the next request applies it again
+	s.notifySpeakers()
 }
 
 // becomingKnown is how long other nodes may need to learn that this one has begun to steer. Until then, they may not ask it for
@@ -94,6 +143,7 @@ func (s *server) applyTable() error {
 		return s.lacks
 	}
 	table := s.table
+	table.Silent = s.paths.Silent()
 	if !s.judge.Works {
 		table = table.Withhold()
 	} else if s.unknown {

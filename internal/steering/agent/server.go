@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,7 +33,8 @@ var leaveTime = 8 * time.Second
 
 // Serve creates a socket and handles the requests of speakers until ctx is done. Speakers that end at the same time still hand over their
 // addresses, so Serve waits until they have disconnected. The rules then work until they expire, so that a container that restarts can renew them. A
-// container that is removed deletes them (see [Client.Remove]). A container for which the kernel has refused all rules waits for nobody.
+// container that is removed deletes them, and one whose node shuts down resets connections (see [Client.Leave]).
+// A container for which the kernel has refused all rules waits for nobody.
 func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("steering socket: %w", err)
@@ -47,10 +49,13 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 	}
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
 	s := newServer(kernel, logger)
+	s.stopping = ctx.Done()
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	go s.forget(serving)
 	go s.probe(serving)
+	go s.probePaths(serving)
+	go s.resetOrphans(serving)
 	go s.updatePortUse(serving)
 	go s.updateLingering(serving)
 	var speakers sync.WaitGroup
@@ -72,13 +77,21 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 	return s.leave()
 }
 
+// signals wake the server's goroutines.
+type signals struct {
+	lost        chan struct{} // a node is gone
+	egress      chan struct{} // there is a Table with addresses for connections of pods
+	stopped     chan struct{} // there may be new lingering connections
+	unprobed    chan struct{} // it is time for probes
+	pathsDue    chan struct{} // likewise, for the paths to holders
+	podsChanged chan struct{} // kept connections may have lost their pods
+}
+
 type server struct {
+	signals
 	logger      log.Logger
-	lost        chan struct{} // receives a value when a node is gone
-	egress      chan struct{} // receives a value when there is a Table with addresses for connections of pods
-	stopped     chan struct{} // receives a value when there may be new lingering connections
-	unprobed    chan struct{} // receives a value when it is time for probes
-	everWrote   atomic.Bool   // the kernel has accepted rules
+	stopping    <-chan struct{} // closed when this container is asked to end
+	everWrote   atomic.Bool     // the kernel has accepted rules
 	everRefused atomic.Bool
 
 	mu          sync.Mutex
@@ -94,9 +107,10 @@ type server struct {
 	lacks       error // says which option the kernel lacks; it is not asked again before lacksUntil
 	lacksUntil  time.Time
 	judge       steering.Judge
+	paths       steering.Paths
 	unknown     bool                   // other nodes may not know of the last change of judge.Works yet
 	speakers    map[chan struct{}]bool // each receives a value when the verdict has changed
-	last        bool                   // no other server follows this one, as the last request said
+	ending      steering.Ending        // of the last request
 
 	packets     steering.Packets // as last read, like connections
 	connections int
@@ -108,7 +122,9 @@ func newServer(kernel Kernel, logger log.Logger) *server {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	s := &server{
 		kernel: kernel, logger: logger, speakers: map[chan struct{}]bool{},
-		lost: signal(), egress: signal(), stopped: signal(), unprobed: signal(),
+		signals: signals{
+			lost: signal(), egress: signal(), stopped: signal(), unprobed: signal(), pathsDue: signal(), podsChanged: signal(),
+		},
 	}
 	s.judge.Works = kernel.Steers() && kernel.Inherits() // a pause for the first probes would break connections
 	return s
@@ -136,6 +152,7 @@ func (s *server) serve(ctx context.Context, conn net.Conn) {
 			if !open {
 				return
 			}
+			r.Ending = s.confirm(ctx, r.Ending)
 			message = s.handle(r, news)
 		}
 		if out.Encode(message) != nil {
@@ -167,9 +184,9 @@ func (s *server) handle(r request, news chan struct{}) response {
 	if r.Ping {
 		return response{}
 	}
-	s.last, s.speakers[news] = r.Last, true
+	s.ending, s.speakers[news] = r.Ending, true
 	answer, err := s.apply(r)
-	answer.Fault, answer.Verdict = faultOf(err), s.verdict()
+	answer.Fault, answer.Verdict, answer.NotAsked = faultOf(err), s.verdict(), steering.NotAsked(s.paths.Silent())
 	answer.Returned, answer.Flushed = s.applyReturn(), s.kernel.Flushed()
 	s.noteFaults(answer)
 	return answer
@@ -219,18 +236,6 @@ func faultOf(err error) (f steering.Fault) {
 	return f
 }
 
-// leave removes the rules unless another server needs them.
-func (s *server) leave() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.last {
-		return nil
-	}
-	level.Info(s.logger).Log("msg", "this container is removed from the node: removing its nftables tables")
-	s.table = steering.Table{} // so that probes on their way write no rules again
-	return s.kernel.Remove()
-}
-
 // apply is called with the lock held.
 func (s *server) apply(r request) (answer response, err error) {
 	if !s.kernel.Steers() {
@@ -244,22 +249,10 @@ func (s *server) apply(r request) (answer response, err error) {
 		idle.Notify(s.unprobed) // it waits for the lock
 	}
 	if !renew {
-		if r.Table.Lacks(s.table) {
-			idle.Notify(s.lost)
-		}
-		if may := r.Table.MayLinger(s.table); may != (network.AddressFilter{}) {
-			s.unread = s.unread.Or(may)
-			idle.Notify(s.stopped)
-		}
-		if !r.Table.Egress.HasPortsOf(s.table.Egress) {
-			s.portUse.Elsewhere = nil
-			s.ranges++
-		}
-		s.table = *r.Table
-		s.tables++
-		if len(s.table.Egress.Addresses) > 0 {
-			idle.Notify(s.egress)
-		}
+		s.setTable(*r.Table)
+	}
+	if len(s.paths) > 0 {
+		idle.Notify(s.pathsDue)
 	}
 	if renew && s.tables == 0 { // the speaker only says that it leaves
 		return answer, nil
@@ -284,6 +277,29 @@ func (s *server) apply(r request) (answer response, err error) {
 		answer.Connections = s.connections
 	}
 	return answer, err
+}
+
+// setTable replaces the Table, and wakes the goroutines whose work it changes.
+func (s *server) setTable(t steering.Table) {
+	if t.Lacks(s.table) {
+		idle.Notify(s.lost)
+	}
+	if may := t.MayLinger(s.table); may != (network.AddressFilter{}) {
+		s.unread = s.unread.Or(may)
+		idle.Notify(s.stopped)
+	}
+	if !t.Egress.HasPortsOf(s.table.Egress) {
+		s.portUse.Elsewhere = nil
+		s.ranges++
+	}
+	if len(t.Kept) > 0 && !reflect.DeepEqual(t.Kept, s.table.Kept) {
+		idle.Notify(s.podsChanged)
+	}
+	s.table, s.paths = t, s.paths.Of(t)
+	s.tables++
+	if len(s.table.Egress.Addresses) > 0 {
+		idle.Notify(s.egress)
+	}
 }
 
 // renew extends the time for which the rules work, and reads their counters. They are as many as the cluster has nodes.

@@ -1,9 +1,10 @@
 // Package conntrack reads the kernel's table of connections for steering, and removes entries that would send packets the wrong
-// way. It never removes an established TCP connection. It needs CAP_NET_ADMIN.
+// way. Only Forget removes established TCP connections. The package needs CAP_NET_ADMIN.
 package conntrack
 
 import (
 	"errors"
+	"net/netip"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -20,15 +21,51 @@ const (
 	tcpTimeWait    = 7
 )
 
-// Connections returns the number of open TCP connections to the addresses that this node serves. Connections that it only
+// The flags of one direction of a TCP connection (IP_CT_TCP_FLAG_*).
+const (
+	closedFirst    = 0x04
+	unacknowledged = 0x10
+)
+
+// Connections returns the number of TCP connections to the addresses that would break with this node. Connections that it only
 // forwards are not in the kernel's table.
 func Connections(t steering.Table) (n int, err error) {
 	err = entries(false, func(e entry, _ []byte) {
-		if e.isTCPTo(t) && e.isOpen() {
+		if e.isTCPTo(t) && e.isAwaited() {
 			n++
 		}
 	})
 	return n, err
+}
+
+// Connection is a TCP connection that this node serves.
+type Connection struct {
+	Client, Service netip.AddrPort // as the client sees them
+	Source, Pod     netip.AddrPort // the same two ends, as the pod sees them
+	raw             []byte
+}
+
+// maxKept limits the result of Kept, to about 50 MB.
+const maxKept = 100_000
+
+// Kept returns those connections to the addresses in Table.Kept that would break with this node, and for which selects returns true.
+func Kept(t steering.Table, selects func(pod netip.Addr, among steering.Pods) bool) (out []Connection, err error) {
+	err = entries(false, func(e entry, raw []byte) {
+		pods, isKept := t.Kept[e.to.Addr()]
+		if isKept && e.isTCPTo(t) && e.isAwaited() && selects(e.server.Addr(), pods) && len(out) < maxKept {
+			out = append(out, Connection{Client: e.from, Service: e.to, Source: e.source, Pod: e.server, raw: slices.Clone(raw)})
+		}
+	})
+	return out, err
+}
+
+// Forget removes connections from the kernel's table. Newer ones with the same ports stay.
+func Forget(connections []Connection) error {
+	raw := make([][]byte, len(connections))
+	for i, c := range connections {
+		raw[i] = c.raw
+	}
+	return forget(raw)
 }
 
 // Lingering returns the addresses to which this node has open TCP connections although it gets no new ones. It removes the closed
@@ -53,6 +90,12 @@ func Lingering(t steering.Table) (out network.AddressFilter, err error) {
 
 // isOpen reports whether a TCP connection has finished its handshake, and can still send in at least one direction.
 func (e entry) isOpen() bool { return e.state >= tcpEstablished && e.state <= tcpCloseWait }
+
+// isAwaited reports whether the client of a TCP connection can still expect data. It cannot after it has acknowledged the
+// server's FIN.
+func (e entry) isAwaited() bool {
+	return e.isOpen() && e.serverFlags&(closedFirst|unacknowledged) != closedFirst
+}
 
 func (e entry) isTCPTo(t steering.Table) bool {
 	_, ours := t.Addresses[e.to.Addr()]

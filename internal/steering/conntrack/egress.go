@@ -30,7 +30,7 @@ func TranslateAgain(before, now steering.Table) error {
 		pod, source := e.from.Addr(), e.source.Addr()
 		exit, leaves := now.Egress.Pods[pod]
 		was, did := before.Egress.Pods[pod]
-		if e.protocol == unix.IPPROTO_TCP || !leaves && !did || e.server != e.to.Addr() { // the latter is a connection to a Service of the cluster
+		if e.protocol == unix.IPPROTO_TCP || !leaves && !did || e.server.Addr() != e.to.Addr() { // the latter is a connection to a Service of the cluster
 			return
 		}
 		right := leaves && source == exit.Address && (e.source.Port() == 0 || now.Holds(e.source.Port()))

@@ -50,8 +50,9 @@ func forget(entries [][]byte) error {
 type entry struct {
 	flow                           // as the client sends it
 	source          netip.AddrPort // of the client, as the server sees it. ICMP has no ports
-	server          netip.Addr     // that answers. Another one than flow.to if the kernel translates the destination
+	server          netip.AddrPort // that answers. Another one than flow.to if the kernel translates the destination
 	protocol, state uint8          // state is that of a TCP connection
+	serverFlags     uint8          // of a TCP connection
 }
 
 // entries calls each for all entries. raw is the kernel's message, which is only valid during the call: there may be a million. each must not
@@ -99,8 +100,8 @@ func parse(msg []byte) (e entry, ok bool) {
 		return e, false
 	}
 	top.ByteOrder = binary.BigEndian
-	var from, to, source netip.Addr
-	var fromPort, toPort, sourcePort uint16
+	var from, to, source, server netip.Addr
+	var fromPort, toPort, sourcePort, serverPort uint16
 	var read func(in int, ad *netlink.AttributeDecoder) error
 	read = func(in int, ad *netlink.AttributeDecoder) error {
 		for ad.Next() {
@@ -114,7 +115,7 @@ func parse(msg []byte) (e entry, ok bool) {
 			case replyAddresses<<8 | nl.CTA_IP_V4_DST, replyAddresses<<8 | nl.CTA_IP_V6_DST:
 				source, _ = netip.AddrFromSlice(ad.Bytes())
 			case replyAddresses<<8 | nl.CTA_IP_V4_SRC, replyAddresses<<8 | nl.CTA_IP_V6_SRC:
-				e.server, _ = netip.AddrFromSlice(ad.Bytes())
+				server, _ = netip.AddrFromSlice(ad.Bytes())
 			case ports<<8 | nl.CTA_PROTO_NUM:
 				e.protocol = ad.Uint8()
 			case ports<<8 | nl.CTA_PROTO_SRC_PORT:
@@ -123,6 +124,10 @@ func parse(msg []byte) (e entry, ok bool) {
 				toPort = ad.Uint16()
 			case replyPorts<<8 | nl.CTA_PROTO_DST_PORT:
 				sourcePort = ad.Uint16()
+			case replyPorts<<8 | nl.CTA_PROTO_SRC_PORT:
+				serverPort = ad.Uint16()
+			case tcp<<8 | nl.CTA_PROTOINFO_TCP_FLAGS_REPLY:
+				e.serverFlags = uint8(ad.Uint16() >> 8) // a mask follows
 			case tcp<<8 | nl.CTA_PROTOINFO_TCP_STATE:
 				e.state = ad.Uint8()
 			}
@@ -131,5 +136,6 @@ func parse(msg []byte) (e entry, ok bool) {
 	}
 	err = read(0, top)
 	e.flow, e.source = flow{netip.AddrPortFrom(from, fromPort), netip.AddrPortFrom(to, toPort)}, netip.AddrPortFrom(source, sourcePort)
+	e.server = netip.AddrPortFrom(server, serverPort)
 	return e, err == nil
 }

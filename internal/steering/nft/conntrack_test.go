@@ -15,6 +15,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
 )
@@ -52,9 +53,9 @@ func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
 	})
 }
 
-// A client that has closed its direction can still receive, so a drain waits for it.
-func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
-	c := newCluster(t)
+// bothEnds opens a connection to port 81, which n1 serves.
+func (c *cluster) bothEnds() (client, server net.Conn) {
+	t := c.TB
 	c.owned("n1")
 	var listener net.Listener
 	c.in("n1", func() (err error) {
@@ -67,12 +68,39 @@ func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close()
-	server, err := listener.Accept()
+	t.Cleanup(func() { client.Close() })
+	server, err = listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer server.Close()
+	t.Cleanup(func() { server.Close() })
+	return client, server
+}
+
+// A client with a pool of connections does not look at them until it needs one.
+func TestConnectionThatTheServerHasClosedCountsUntilTheClientKnows(t *testing.T) {
+	c := newCluster(t)
+	_, server := c.bothEnds()
+	counts := func() (does bool) {
+		c.in("n1", func() error {
+			n, err := conntrack.Connections(c.table("n1"))
+			does = n > 0
+			return err
+		})
+		return does
+	}
+	c.nft(lab.Client, "table inet lossy { chain in { type filter hook input priority 0; tcp flags fin drop; }; }")
+	if server.Close(); !counts() {
+		t.Error("the FIN is lost, and the connection does not count")
+	}
+	c.nft(lab.Client, "delete table inet lossy")
+	wait.For(t, "the connection no longer counts", func() bool { return !counts() })
+}
+
+// A client that has closed its direction can still receive, so a drain waits for it.
+func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
+	c := newCluster(t)
+	client, server := c.bothEnds()
 	for _, step := range []struct {
 		closes, reads net.Conn
 		want          int

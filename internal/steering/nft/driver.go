@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"heraldlb.io/herald/internal/netfilter"
@@ -25,6 +26,8 @@ type Driver struct {
 	tried   bool            // which expressions the kernel has
 	applied steering.Table  // the last one
 	tables  []ruleset.Table // for applied; nil if the kernel does not have them
+
+	priorities atomic.Pointer[map[steering.Path]uint32] // for applied; probes read them at any time
 }
 
 // manySets is the number of sets of serving nodes from which their change takes much longer than to bypass a dead node.
@@ -45,7 +48,7 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 		}
 		d.tried = true
 	}
-	if d.kernel, err = withSettings(d.kernel, t.Links); err != nil {
+	if d.kernel, err = withSettings(d.kernel, t); err != nil {
 		return err
 	}
 	tables := rules.Steering(d.name(), t, d.kernel, time.Now().Add(d.Lasting))
@@ -58,6 +61,7 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 	}
 	before := d.applied
 	d.applied, d.tables = t, tables
+	d.priorities.Store(new(rules.Priorities(d.name(), t, d.kernel)))
 	return conntrack.TranslateAgain(before, t)
 }
 
@@ -69,7 +73,7 @@ func (d *Driver) Inherits() bool {
 
 // Renew extends the time for which the rules work. It returns an error if they must be applied again.
 func (d *Driver) Renew() error {
-	kernel, err := withSettings(d.kernel, d.applied.Links)
+	kernel, err := withSettings(d.kernel, d.applied)
 	if err != nil {
 		return err
 	}

@@ -61,11 +61,12 @@ func unmet(r rules.Requirement) string {
 	return fmt.Sprintf("the kernel module %s is not loaded (option %s)", r.Module, r.Option)
 }
 
-// withSettings adds to k what can change: the timeouts of connections, and the interfaces of the links and of the default routes.
-func withSettings(k rules.Kernel, links []steering.Link) (rules.Kernel, error) {
+// withSettings adds to k what can change: the timeouts of connections, the interfaces of the links and of the default routes, and
+// their filters.
+func withSettings(k rules.Kernel, t steering.Table) (rules.Kernel, error) {
 	k.Timeouts, k.Interfaces, k.Uplinks = conntrack.Timeouts(), map[string]int{}, netmon.AllUplinks()
 	names := slices.Clone(k.Uplinks)
-	for _, l := range links {
+	for _, l := range t.Links {
 		names = append(names, l.Interface)
 	}
 	all, err := netmon.Named(names)
@@ -75,5 +76,13 @@ func withSettings(k rules.Kernel, links []steering.Link) (rules.Kernel, error) {
 		}
 	}
 	k.Uplinks = slices.DeleteFunc(k.Uplinks, func(name string) bool { return k.Interfaces[name] == 0 })
+	k.Strict = nil
+	ways := slices.Concat(t.Return.Interfaces, k.Uplinks) // without any, it is unknown where clients are
+	for _, l := range t.Links {
+		leadsToClients := len(ways) == 0 || slices.Contains(ways, l.Interface)
+		if !leadsToClients && k.Interfaces[l.Interface] != 0 && netmon.FiltersStrictly(l.Interface) {
+			k.Strict = append(k.Strict, l.Interface)
+		}
+	}
 	return k, err
 }

@@ -6,12 +6,14 @@ import (
 	"net/netip"
 
 	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/internal/sockets"
 )
 
 // errNoRoute means that no probe can be sent to an address, so that nothing is known.
 var errNoRoute = errors.New("this node has no route to the address")
 
-// packet is a UDP packet, or the first one of a TCP connection. The container has no right to open raw sockets.
+// packet is a UDP packet, or the first one of a TCP connection.
 type packet struct {
 	kind     int        // of its socket
 	from     netip.Addr // need not be an address of this node; the zero Addr for the one that the kernel chooses
@@ -65,8 +67,17 @@ func (p packet) sendBy(socket int) error {
 }
 
 func socketAddress(a netip.AddrPort) unix.Sockaddr {
-	if a.Addr().Is4() {
-		return &unix.SockaddrInet4{Port: int(a.Port()), Addr: a.Addr().As4()}
+	_, addr := sockets.Address(a)
+	return addr
+}
+
+func sourcePort(socket int) (uint16, error) {
+	addr, err := unix.Getsockname(socket)
+	switch a := addr.(type) {
+	case *unix.SockaddrInet4:
+		return uint16(a.Port), nil
+	case *unix.SockaddrInet6:
+		return uint16(a.Port), nil
 	}
-	return &unix.SockaddrInet6{Port: int(a.Port()), Addr: a.Addr().As16()}
+	return 0, fmt.Errorf("read the port of a probe: %w", err)
 }

@@ -22,6 +22,9 @@ const probeTimeout = 300 * time.Millisecond
 // Probe sends a round of probes through the tables that Apply has written for a Table. It takes a second if they are lost. Unlike
 // the other methods, it can run at the same time as these.
 func (d *Driver) Probe(t steering.Table) (o steering.Outcome, err error) {
+	if o.Fault, err = d.rewritten(t); err != nil || o.Fault.Exists() {
+		return o, err
+	}
 	var probers []prober
 	for _, addr := range t.ProbeAddresses() {
 		p := prober{d.name(), addr}
@@ -48,6 +51,23 @@ func (d *Driver) Probe(t steering.Table) (o steering.Outcome, err error) {
 	return o, nil
 }
 
+// rewritten returns a fault if this node or another one has seen the network change packets.
+func (d *Driver) rewritten(t steering.Table) (none steering.Fault, err error) {
+	for _, addr := range t.ProbeAddresses() {
+		packets, err := netfilter.Counter(prober{d.name(), addr}.ipTable(), rules.Rewritten)
+		if err != nil {
+			return none, err
+		}
+		if packets > 0 {
+			return steering.Rewritten(t.Self), nil
+		}
+	}
+	if t.RewrittenAt != "" {
+		return steering.Rewritten(t.RewrittenAt), nil
+	}
+	return none, nil
+}
+
 // prober sends probes to one address.
 type prober struct {
 	name string // of the tables
@@ -59,6 +79,12 @@ func (p prober) ipTable() ruleset.Table {
 		return ruleset.Table{Family: ruleset.IPv4, Name: p.name}
 	}
 	return ruleset.Table{Family: ruleset.IPv6, Name: p.name}
+}
+
+// send sends a probe, and returns its socket.
+func (p prober) send(port uint16, priority uint32) (socket int, err error) {
+	from, to := rules.Foreign(p.to.Is4()), netip.AddrPortFrom(p.to, port)
+	return packet{kind: unix.SOCK_STREAM, from: from, to: to, ttl: rules.ProbeTTL, priority: priority}.send()
 }
 
 // probeSelf returns why packets do not leave this node as the rules say.
@@ -106,8 +132,7 @@ func (p prober) try(t ruleset.Table, counter string, port func(try int) uint16) 
 		return false, err
 	}
 	for try := range steering.MaxNeighbors {
-		to := netip.AddrPortFrom(p.to, port(try))
-		socket, err := packet{kind: unix.SOCK_STREAM, from: rules.Foreign(to.Addr().Is4()), to: to, ttl: rules.ProbeTTL}.send()
+		socket, err := p.send(port(try), 0)
 		if err != nil {
 			return false, err
 		}
@@ -121,9 +146,17 @@ func (p prober) try(t ruleset.Table, counter string, port func(try int) uint16) 
 
 // waitForCount reports whether a counter changes within probeTimeout.
 func waitForCount(t ruleset.Table, counter string, before uint64) (bool, error) {
+	return waitFor(func() (bool, error) {
+		now, err := netfilter.Counter(t, counter)
+		return now != before, err
+	})
+}
+
+// waitFor reports whether something happens within probeTimeout.
+func waitFor(happened func() (bool, error)) (bool, error) {
 	for pause := probeTimeout >> 10; pause < probeTimeout; pause *= 2 { // the pauses add up to probeTimeout
 		time.Sleep(pause)
-		if now, err := netfilter.Counter(t, counter); now != before || err != nil {
+		if has, err := happened(); has || err != nil {
 			return err == nil, err
 		}
 	}

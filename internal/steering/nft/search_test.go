@@ -349,6 +349,24 @@ func TestFloodIsNotSearchedFor(t *testing.T) {
 	if got := c.settled(frames); got <= sent || got > limit {
 		t.Errorf("%d packets cause %d frames, want up to %d", sent, got, limit)
 	}
+	c.probesReturn("after the flood, which must not pass for rewritten packets", "n3")
+}
+
+// n1 is unsure of many packets, as for some seconds after a change of its timeouts. The other connections have not been found yet.
+func TestUnsureAnswersAreNoFlood(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers()
+	conns := c.connect(10)
+	c.owned("n3")
+	raw, frames := c.rawTCP(), c.countFrames()
+	sent, received := sequences(t, conns[0])
+	from, to := conns[0].LocalAddr().(*net.TCPAddr).AddrPort(), conns[0].RemoteAddr().(*net.TCPAddr).AddrPort()
+	for range 3000 {
+		send(t, raw, segment(from, to, sent+100_000_000, received, ackPSH))
+	}
+	c.settled(frames)
+	c.expect("alive", "after these packets", conns)
 }
 
 // The kernel does not translate the address of a reset of an unknown connection, nor that of a packet for another port than the

@@ -1,7 +1,9 @@
 package rules
 
 import (
+	"encoding/binary"
 	"net/netip"
+	"time"
 
 	"heraldlb.io/herald/internal/network"
 	. "heraldlb.io/herald/internal/ruleset"
@@ -14,6 +16,7 @@ import (
 //	LoopPort      ──> prerouting (ProbeEntered), which changes its TTL (ProbeReturned)
 //	SelfPort      ──> netdev table, which changes its MAC addresses ──> loopback interface (ProbeRewritten)
 //	NeighborPort  ──> netdev table ──> neighbor, whose rules send it back as in a search ──> prerouting (ProbeReturned)
+//	HolderPort    ──> likewise, to the holder of its priority ──> prerouting (ProbeAnswers)
 //
 // No probe is copied twice by the tables of its IP version. Linux 5.10 would skip the second copy.
 const (
@@ -21,6 +24,11 @@ const (
 	ProbeReturned  = "probes-returned"  // likewise
 	ProbeRewritten = "probes-rewritten" // in the netdev table
 )
+
+// ProbeAnswers is the set with the source ports of the probes that holders have sent back within answerTime.
+const ProbeAnswers = "probe-answers"
+
+const answerTime = 3 * time.Second
 
 // ProbeTTL is the TTL with which a probe is sent.
 const ProbeTTL = askTTL
@@ -50,6 +58,21 @@ func SelfPort(name string) uint16 { return LoopPort(name) + 1 }
 // NeighborPort returns the port of the probe to one of the nodes in one of steering.Table.Neighbors, by their indices.
 func NeighborPort(name string, neighbors, node int) uint16 {
 	return SelfPort(name) + uint16(1+neighbors*steering.MaxNeighbors+node)
+}
+
+// HolderPort returns the port of the probes on steering.Table.Paths.
+func HolderPort(name string) uint16 { return LoopPort(name) + probePorts - 1 }
+
+// Priorities returns the priority that sends a probe on each path of the tables that Steering returns.
+func Priorities(name string, t steering.Table, k Kernel) map[steering.Path]uint32 {
+	out := map[steering.Path]uint32{}
+	for _, p := range newNode(name, t, k, time.Time{}).paths() {
+		for _, v4 := range []bool{true, false} {
+			subnet := steering.Subnet{Interface: p.link.Interface, IPv4: v4}
+			out[steering.Path{Subnet: subnet, Node: p.Node}] = binary.NativeEndian.Uint32([]byte(p.priority.Bytes))
+		}
+	}
+	return out
 }
 
 // ownPath leads back to this node, through the loopback interface. Its MAC addresses are arbitrary.
@@ -108,10 +131,25 @@ func (s search) probeArrives() []Rule {
 	loops := NewRule(Is(InputInterface, Loopback.Value()), Is(TCPDestinationPort, Uint16(LoopPort(s.node.name))))
 	return []Rule{
 		loops.Then(s.counter(ProbeEntered), s.setTTL(backTTL)),
+		NewRule(Is(TCPDestinationPort, Uint16(HolderPort(s.node.name))), Goto(s.chain("probe-of-holder", s.probeOfHolder))),
 		s.question().Because("the probe of another node"),
 		NewRule(s.ttlBetween(backTTL, unsureTTL), s.counter(ProbeReturned)),
 		NewRule(Drop),
 	}
+}
+
+// probeOfHolder returns the rules for a probe that asks whether a holder can be asked, and for the answer.
+func (s search) probeOfHolder() (rules []Rule) {
+	for _, name := range s.strict() {
+		rules = append(rules, NewRule(Is(InputInterface, s.device(name).Value()), Drop).Because("as rp_filter does with clients"))
+	}
+	answers := s.memory(ProbeAnswers, Concat{TCPSourcePort}, "probes that holders have sent back")
+	answered := Remember{Change: Update, Set: answers, Key: TCPSourcePort, Timeout: answerTime}
+	rules = append(rules, NewRule(s.ttlBetween(backTTL, unsureTTL), answered))
+	if !s.Withheld {
+		rules = append(rules, s.questions()...)
+	}
+	return append(rules, NewRule(Drop))
 }
 
 // probed returns the priority of the path for each port of a probe.

@@ -2,7 +2,8 @@
 //
 // Steering has three tables. That of the family netdev sees packets before connection tracking and kube-proxy, and forwards
 // those that other nodes serve (steer.go, answers.go). Those of the two IP versions search for connections that this node
-// does not know (search.go), and translate connections of pods (egress.go). Probes show whether this works (probe.go).
+// does not know (search.go), and translate connections of pods (egress.go). Probes show whether this works (probe.go),
+// and so do the packets that come back (rewritten.go).
 //
 // The rules have a deadline, after which the node serves all new connections that reach it. Searches end a minute later. It is a
 // time of day, so that rules from a saved file have no effect either. Two things have no deadline: a node sends back
@@ -23,6 +24,8 @@ type Kernel struct {
 	Interfaces map[string]int
 	// Uplinks are the interfaces of the default routes, sorted.
 	Uplinks []string
+	// Strict are the links on which rp_filter drops the IPv4 packets of clients, because these belong to other interfaces.
+	Strict []string
 	// TEE means that only iptables' target can copy packets. NoRandom means that rules have no random numbers. NoForward means
 	// that they can only send a copy of a frame.
 	TEE, NoRandom, NoForward bool
@@ -38,10 +41,15 @@ type node struct {
 	deadline time.Time
 }
 
-// Steering returns the three tables of a name. Links whose interface does not exist are ignored.
-func Steering(name string, t steering.Table, k Kernel, deadline time.Time) []Table {
+// newNode ignores links whose interface does not exist.
+func newNode(name string, t steering.Table, k Kernel, deadline time.Time) node {
 	t.Links = slices.DeleteFunc(slices.Clone(t.Links), func(l steering.Link) bool { return k.Interfaces[l.Interface] == 0 })
-	n := node{t, k, name, deadline}
+	return node{t, k, name, deadline}
+}
+
+// Steering returns the three tables of a name.
+func Steering(name string, t steering.Table, k Kernel, deadline time.Time) []Table {
+	n := newNode(name, t, k, deadline)
 	tables := []Table{n.netdevTable()}
 	for _, v := range versions {
 		b := newBuilder(v.family, name, deadline)

@@ -18,6 +18,8 @@ import (
 // A node routes a packet that kube-proxy has no rule for, which lowers its TTL. The values are in this order, and apart, so that
 // such a packet neither becomes a question nor passes for one that comes back. Otherwise it would circle for ever.
 const (
+	// highestTTL would become a question if a node routed the packet. It begins no search.
+	highestTTL = askTTL + 1
 	// askTTL asks whether the receiver knows the connection.
 	askTTL = 148
 	// unsureTTL is like backTTL, but the packet does not fit an entry of the sender. It may be outside the window
@@ -71,6 +73,7 @@ func (n node) addSearch(b *builder, v version) {
 		s.addEntry()
 	}
 	s.addProbes()
+	s.counter(Rewritten) // it keeps its value while the node does not search
 }
 
 // SearchChain is the chain in which searches begin. A node that serves what reaches it does not have it.
@@ -83,6 +86,7 @@ func (s search) addEntry() {
 			// This is usual at layer 2. All packets of the node pass this chain, so one comparison is all that it should cost.
 			rules = append(rules, NewRule(IsNot(s.ttl, Uint8(askTTL)), Accept).Because("no other node holds an address, or asks"))
 		}
+		rules = append(rules, s.firstPackets()...)
 		unknown := Goto(s.chain("unknown", s.unknown))
 		rules = append(rules,
 			NewRule(AnyFlag{Field: State, Flags: InvalidOrNew}, notFirst, unknown),
@@ -117,7 +121,7 @@ func (s search) unlessRenewed(then Verdict) []Rule {
 
 // unknown returns the rules for packets of connections that this node does not know.
 func (s search) unknown() []Rule {
-	asked := append([]Rule{s.question()}, s.fromNewcomers(Goto(s.chain("asked", s.asked)))...)
+	asked := s.questions()
 	deadline := s.until(searchDeadlineChain)
 	searches := map[netip.Addr]Verdict{}
 	for _, one := range s.Searches {
@@ -139,17 +143,31 @@ func (s search) unknown() []Rule {
 
 // question returns the rule for a packet about which another node asks.
 func (s search) question() Rule {
-	peers := s.set(Set{Name: "peers", Key: Concat{EtherSource}}, func() []Element { return s.byMAC(nil) })
-	return NewRule(Is(s.ttl, Uint8(askTTL)), In(EtherSource, peers), Goto(s.chain("asked", s.asked)))
+	return NewRule(Is(s.ttl, Uint8(askTTL)), s.fromPeer(), Goto(s.chain("asked", s.asked)))
+}
+
+// questions is like question, and includes nodes that are new to this one.
+func (s search) questions() []Rule {
+	return append([]Rule{s.question()}, s.fromNewcomers(Goto(s.chain("asked", s.asked)))...)
+}
+
+// fromPeer matches the packets that come from another node.
+func (s search) fromPeer() InSet {
+	return In(EtherSource, s.set(Set{Name: "peers", Key: Concat{EtherSource}}, func() []Element { return s.byMAC(nil) }))
+}
+
+// toSender sends a packet to the node from which it has come.
+func (s search) toSender() VerdictMap {
+	senders := s.set(Set{Name: "senders", Key: Concat{EtherSource}, Data: Verdicts}, func() []Element { return s.byMAC(s.passTo) })
+	return VerdictMap{Key: EtherSource, Map: senders}
 }
 
 // asked returns the rules that send a packet back to the node that has asked.
 func (s search) asked() []Rule {
-	senders := s.set(Set{Name: "senders", Key: Concat{EtherSource}, Data: Verdicts}, func() []Element { return s.byMAC(s.passTo) })
 	rules := []Rule{
 		NewRule(s.sendWith(backTTL)),
 		NewRule(AnyFlag{Field: State, Flags: InvalidOrEstablished}, s.sendWith(unsureTTL)).Because("perhaps outside a window"),
-		NewRule(VerdictMap{Key: EtherSource, Map: senders}).Because("back to the node that asks"),
+		NewRule(s.toSender()).Because("back to the node that asks"),
 	}
 	if len(s.newcomers()) > 0 {
 		rules = append(rules, NewRule(s.toLoopback(s.kernel), Drop).Because("back to a node that is new to this one"))
@@ -188,7 +206,10 @@ func (s search) macsOf(node string) (out []network.MAC) {
 
 // reachable returns a Search with only the addresses and nodes of this IP version. It has no addresses if no node is left.
 func (s search) reachable(one steering.Search) steering.Search {
-	unreachable := func(node string) bool { return len(s.paths[node]) == 0 }
+	unreachable := func(node string) bool {
+		leadsThere := func(p steering.Path) bool { return p.Node == node && p.IPv4 == (s.version == four) }
+		return len(s.unfiltered(node)) == 0 || slices.ContainsFunc(s.Silent, leadsThere)
+	}
 	out := steering.Search{
 		Ask:  slices.DeleteFunc(slices.Clone(one.Ask), unreachable),
 		Copy: slices.DeleteFunc(slices.Clone(one.Copy), unreachable),
@@ -200,6 +221,19 @@ func (s search) reachable(one steering.Search) steering.Search {
 		out.Addresses = s.sorted(slices.Values(one.Addresses))
 	}
 	return out
+}
+
+// unfiltered returns the paths to a node on which this one accepts the packets of clients that come back.
+func (s search) unfiltered(node string) []path {
+	return slices.DeleteFunc(slices.Clone(s.paths[node]), func(p path) bool { return slices.Contains(s.strict(), p.link.Interface) })
+}
+
+// strict returns Kernel.Strict. IPv6 has no such filter.
+func (s search) strict() []string {
+	if s.version == six {
+		return nil
+	}
+	return s.kernel.Strict
 }
 
 // searchName returns the name of a chain for a Search. Names of nodes have no underscores.
@@ -229,6 +263,7 @@ func (s search) askInTurn(one steering.Search) (rules []Rule) {
 	} else if one.Last == "" {
 		rules = append(rules, NewRule(Is(s.ttl, Uint8(unsureTTL)), s.remember(Update, s.unsure(), searchTime)))
 	}
+	rules = append(rules, s.checkReturned())
 	for i, node := range one.Ask {
 		for _, mac := range s.macsOf(node) {
 			back := NewRule(s.ttlBetween(backTTL, unsureTTL), Is(EtherSource, MAC(mac)))
@@ -241,9 +276,11 @@ func (s search) askInTurn(one steering.Search) (rules []Rule) {
 // begin returns the rules that decide whether a packet begins a search.
 func (s search) begin() []Rule {
 	return []Rule{
-		NewRule(s.ttlBetween(lowestTTL, askTTL), Drop).Because("left over from a search"),
+		NewRule(s.ttlBetween(lowestTTL, highestTTL), Drop).Because("left over from a search"),
 		NewRule(In(s.destination, s.flooded()), NotIn(s.flow, s.searched()), Accept).Because("as without steering"),
-		NewRule(s.remember(Update, s.searched(), foundTime)),
+		NewRule(In(s.source, s.rewritten()), Accept).Because("as without steering"),
+		NewRule(s.remember(Update, s.searched(), foundTime), Return),
+		NewRule(Remember{Change: Update, Set: s.overflowed(), Key: s.destination, Timeout: recentTime}),
 	}
 }
 
@@ -258,7 +295,13 @@ func (s search) afterAsking(one steering.Search) (rules []Rule) {
 		return append(rules, NewRule(Drop))
 	case one.Last != "":
 		return []Rule{NewRule(s.sendWith(askTTL), s.passTo(one.Last)).Because("it has no rules, and sends nothing back")}
-	case !s.NodeLost:
+	}
+	// Neither of these is "not found". After a change of the timeouts, no packet fits its entry until the rules have followed.
+	rules = append(rules,
+		NewRule(AnyFlag{Field: State, Flags: EstablishedOrNew}, In(s.flow, s.unsure()), Drop).Because("another node may have it"),
+		NewRule(AnyFlag{Field: State, Flags: Established}, Accept).Because("only this node has an entry"),
+	)
+	if !s.NodeLost {
 		searches := max(questionsPerSecond/len(one.Ask), 1)
 		flood := Remember{Change: Update, Set: s.flooded(), Key: s.destination, Timeout: floodTime}
 		rules = append(rules, NewRule(OverLimit{PerSecond: searches, Burst: searches}, flood))
@@ -268,9 +311,8 @@ func (s search) afterAsking(one steering.Search) (rules []Rule) {
 
 func (s search) notFound() []Rule {
 	return []Rule{
-		NewRule(s.remember(Delete, s.searched(), 0)),
+		NewRule(s.remember(Update, s.recent(), recentTime), s.remember(Delete, s.searched(), 0)),
 		NewRule(AnyFlag{Field: State, Flags: Invalid}, Drop).Because("kube-proxy would not translate it"),
-		NewRule(In(s.flow, s.unsure()), Drop).Because("a reset could end a connection of another node"),
 		NewRule(Accept).Because("as without steering"),
 	}
 }

@@ -181,18 +181,20 @@ func (s steer) steered(l steering.Link, v version) []Rule {
 	if len(l.Peers) == 0 {
 		return rules
 	}
-	distributed := func(yield func(netip.Addr) bool) {
-		for addr, set := range s.Addresses {
-			if set != steering.EntryNode && !yield(addr) {
-				return
-			}
-		}
-	}
-	addresses := s.verdicts(identifier("addresses"+v.name, l.Interface), v, distributed, func(addr netip.Addr) Verdict {
+	addresses := s.verdicts(identifier("addresses"+v.name, l.Interface), v, s.distributed, func(addr netip.Addr) Verdict {
 		set := s.Addresses[addr]
 		return Goto(s.chain(identifier("set"+v.name, set, l.Interface), func() []Rule { return s.distribute(l, v, set) }))
 	})
 	return append(rules, NewRule(VerdictMap{Key: v.destination, Map: addresses}))
+}
+
+// distributed yields the addresses that several nodes serve together.
+func (n node) distributed(yield func(netip.Addr) bool) {
+	for addr, set := range n.Addresses {
+		if set != steering.EntryNode && !yield(addr) {
+			return
+		}
+	}
 }
 
 // distribute returns the rules that distribute packets to the nodes of a set, by bucket.

@@ -1,0 +1,92 @@
+package e2etest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"heraldlb.io/herald/e2etest/app"
+	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/probe"
+)
+
+// The pod is on n3, and the connections pass through n1, which is cordoned. Neither end sends anything.
+func TestClientsLearnOfAShutdown(t *testing.T) {
+	belongsTo(t, timersPart)
+	t.Parallel()
+	l := install.Own(t, root, "e2e-shutdown", lab.Options{Light: *light, Nodes: 3, Network: options.Network, ProxyMode: options.ProxyMode})
+	const connections = 400
+	ctx := t.Context()
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	kubectl := func(args ...string) {
+		t.Helper()
+		_, err := l.Lab.Kubectl(ctx, args...)
+		must(err)
+	}
+	addrs := []netip.Addr{netip.MustParseAddr("192.0.2.200"), netip.MustParseAddr("2001:db8:1::200")}
+	pod := app.Deployment{Replicas: 1, NodeSelector: map[string]string{"kubernetes.io/hostname": "n3"},
+		KeepAlive: time.Hour, ReadinessFailures: 3}
+	svc := app.Service{Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": "kept"}}
+	must(errors.Join(
+		install.Manifest(ctx, l.Lab, l.Kube, manifest(t, "herald.yaml")),
+		l.Lab.Apply(ctx, poolManifest("kept", `addresses: [192.0.2.200/32, "2001:db8:1::200/128"]`)),
+		l.Lab.Apply(ctx, []byte(l2Advertisement("kept", preferNode("n1")+", rebalance: OnPreference"))),
+		l.Lab.Apply(ctx, pod.Manifest()), l.Lab.Apply(ctx, svc.Manifest())))
+	var holders []*probe.Holder
+	for _, addr := range addrs {
+		within(t, time.Minute, func(ctx context.Context) error { return servedBy(ctx, l.Lab, addr, "n1") })
+		for _, client := range []string{lab.Client, lab.Remote} {
+			h, err := probe.Hold(ctx, probe.HoldConfig{
+				Dial: probe.WithoutKeepAlive(l.Lab.Dialer(client)), Address: hostPort(addr, app.EchoPort),
+				Count: connections / 4, Stall: time.Hour, Timeout: time.Minute,
+			})
+			must(err)
+			defer h.Stop()
+			holders = append(holders, h)
+		}
+	}
+	breaks := func() (all []probe.Break) {
+		for _, h := range holders {
+			all = append(all, h.Report().Breaks...)
+		}
+		return all
+	}
+
+	kubectl("cordon", "n1")
+	kubectl("--namespace", install.Namespace, "rollout", "restart", "daemonset/"+install.Speaker)
+	within(t, 2*time.Minute, func(ctx context.Context) error { return install.Ready(ctx, l.Kube, 3) })
+	if all := breaks(); len(all) > 0 {
+		t.Fatalf("a rolling update has ended %d connections, such as %+v", len(all), all[0])
+	}
+
+	began := time.Now()
+	must(l.Lab.Shutdown(ctx, "n1"))
+	within(t, reportLimit, func(context.Context) error {
+		if waiting := connections - len(breaks()); waiting > 0 {
+			return fmt.Errorf("n1 is off, and %d clients still wait", waiting)
+		}
+		return nil
+	})
+	last := slices.MaxFunc(breaks(), func(x, y probe.Break) int { return x.At.Compare(y.At) })
+	t.Logf("the last of %d clients knew %v after the shutdown began", connections, last.At.Sub(began).Round(time.Millisecond))
+}
+
+// servedBy returns an error unless only this node answers for an address, and a request works.
+func servedBy(ctx context.Context, l *lab.Lab, addr netip.Addr, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if hosts, err := l.Responders(ctx, addr, 3); err != nil || len(hosts) != 1 || hosts[node] == 0 {
+		return fmt.Errorf("%v answer for %s, want %s (%v)", hosts, addr, node, err)
+	}
+	_, err := probe.Once(ctx, l.Dialer(lab.Remote), "tcp", hostPort(addr, 80), probe.HTTP)
+	return err
+}

@@ -1,0 +1,94 @@
+package serving
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// isAsked reports whether a holder of an address is asked for connections: it can serve them, and the path to it works. Otherwise
+// their clients get a reset, as without steering. The container probes the paths of those that remain (see Paths).
+func (f search) isAsked(node string, addr netip.Addr) bool {
+	p, alive := f.peers[node]
+	pathWorks := alive && !p.SteppedBack && !p.unknownRules
+	return pathWorks && f.reachesPods(node, addr) && f.reachesClients(node, addr)
+}
+
+// reachesPods reports whether a node forwards the packets for an address to pods. The kernel does that for established connections
+// without kube-proxy. But a node without rules also has to forward those that it does not know, so that a pod resets them.
+func (f search) reachesPods(node string, addr netip.Addr) bool {
+	p := f.peers[node]
+	if p.outOfCluster || p.Flushed {
+		return false
+	}
+	if p.rules != network.NoRules {
+		return true
+	}
+	return !p.ServicePathDown && (f.cluster.ReachOf(addr) != cluster.ReachSome || slices.Contains(f.withEndpoints(addr), node))
+}
+
+// reachesClients reports whether a node still has the network on which the clients of an address are.
+func (f search) reachesClients(node string, addr netip.Addr) bool {
+	p := f.peers[node]
+	if !p.reports || !p.hasLostLink() {
+		return true
+	}
+	e := f.cluster.ElectorateOf(addr)
+	fact := e.Fact(node)
+	onLink := len(e.Advertisements) > 0 && fact != nil && fact.Candidate.Reachable && !fact.Candidate.LinkSilent
+	routed := len(f.cluster.RoutedBy(addr, f.cluster.Holders[addr])) > 0 && !p.Unheard
+	return onLink || routed
+}
+
+// healTime is how long after the first members the last ones return, when the ring's network works again.
+const healTime = 10 * time.Second
+
+// isLeftBehind reports whether a node has lost the cluster's network while the majority has it. The majority takes its addresses
+// then. If that network fails for all nodes, nothing moves, and connections wait for its return.
+func (s *Planner) isLeftBehind(g *cluster.Absentee, now time.Time, soon func(time.Time)) bool {
+	certain := g.Lost.At.Add(cluster.PartingTime)
+	if g.Parted {
+		certain = s.cluster.Reunited.Add(healTime)
+	}
+	soon(certain)
+	return s.cluster.SeesMajority() && !now.Before(certain)
+}
+
+// Paths returns the paths on which a Table asks holders for the addresses that this node serves. Requests arrive on the interfaces
+// entries. Like Neighbors, it leaves out links that are known not to work.
+func (s *Planner) Paths(t steering.Table, entries []string) (out []steering.Path) {
+	for _, family := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		var asked []string
+		for _, one := range t.Searches {
+			if slices.ContainsFunc(one.Addresses, func(a netip.Addr) bool { return t.Served[a] && a.Is4() == family.Is4() }) {
+				asked = append(asked, one.Ask...)
+			}
+		}
+		slices.Sort(asked)
+		for _, node := range slices.Compact(asked) {
+			shared := slices.DeleteFunc(slices.Clone(t.Links), func(l steering.Link) bool {
+				return !slices.ContainsFunc(l.Peers, func(p steering.Peer) bool { return p.Node == node && p.Has(family) })
+			})
+			for l := range s.probed(shared, entries) {
+				out = append(out, steering.Path{Subnet: steering.Subnet{Interface: l.Interface, IPv4: family.Is4()}, Node: node})
+			}
+		}
+	}
+	return out
+}
+
+// rewrittenAt returns the first node on one of some links that has seen the network change packets, or an empty name.
+func (s *Planner) rewrittenAt(links []steering.Link) string {
+	for _, l := range links {
+		for _, p := range l.Peers {
+			if s.peers[p.Node].SawRewrite {
+				return p.Node
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,120 @@
+package serving
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/network"
+)
+
+// withManagement returns the planner of n1, which owns vip, and three members that gossip on a second network. All have
+// connections to the address.
+func withManagement(t *testing.T) (p speaker, members []network.Member) {
+	names := []string{"n1", "n2", "n3"}
+	p = largeCluster("n1", len(names), names)
+	for i, name := range names {
+		m, mgmt0 := p.Members[name], on("mgmt0", "198.18.0.0/24")
+		mgmt0.IPv4 = netip.AddrFrom4([4]byte{198, 18, 0, byte(i + 1)})
+		m.Addr, m.Health.Interfaces = netip.AddrPortFrom(mgmt0.IPv4, 7947), append(slices.Clone(m.Health.Interfaces), mgmt0)
+		members = append(members, m)
+	}
+	distribute(t, p, v1beta1.DistributionEntryNode)
+	p.SetService(shop, anywhere(vip))
+	p.SetMembers(members)
+	p.Owner = func(netip.Addr) string { return "n1" }
+	p.Update(epoch)
+	return p, members
+}
+
+// n3 answers on the clients' network all the time.
+func TestNodeThatIsOutOfTheClusterIsNotAsked(t *testing.T) {
+	p, members := withManagement(t)
+	now := epoch
+	for _, step := range []struct {
+		story                string
+		after                time.Duration
+		inRing               int // the first members
+		unattended, notReady bool
+		asked                bool
+	}{
+		{story: "the ring loses it, and may lose the others next", after: time.Hour, inRing: 2, asked: true},
+		{story: "it does not", after: cluster.PartingTime, inRing: 2},
+		{story: "it returns", after: time.Hour, inRing: 3, asked: true},
+		{story: "the ring's switch fails", after: time.Hour, inRing: 1, asked: true},
+		{story: "that goes on", after: time.Hour, inRing: 1, asked: true},
+		{story: "the first member is back", inRing: 2, asked: true},
+		{story: "n3 is not", after: healTime, inRing: 2},
+		{story: "now it is", inRing: 3, asked: true},
+		{story: "only its speaker is missing", inRing: 2, unattended: true, asked: true},
+		{story: "that goes on", after: time.Hour, inRing: 2, unattended: true, asked: true},
+		{story: "its kubelet is missing too", inRing: 2, unattended: true, notReady: true},
+		{story: "its kubelet is back, perhaps after a reboot", inRing: 2, unattended: true},
+	} {
+		nodes := maps.Clone(p.Nodes)
+		n3 := nodes["n3"]
+		n3.NotReady = step.notReady
+		nodes["n3"], now = n3, now.Add(step.after)
+		p.SetNodes(nodes)
+		p.SetMembers(members[:step.inRing])
+		if step.unattended {
+			p.SetUnattended(members[2:])
+		}
+		if table, _ := p.Update(now); slices.Contains(table.Searches[0].Ask, "n3") != step.asked {
+			t.Errorf("%s: the searches are %+v", step.story, table.Searches)
+		}
+	}
+}
+
+func TestPathsAreThoseThatSearchesTake(t *testing.T) {
+	p, members := withManagement(t)
+	expect := func(story, want string) {
+		t.Helper()
+		p.SetMembers(members)
+		table, _ := p.Update(epoch)
+		if got := fmt.Sprint(p.Paths(table, []string{"eth0"})); got != want {
+			t.Errorf("%s: the paths are %s, want %s", story, got, want)
+		}
+	}
+	expect("all share the clients' network", "[{{eth0 true} n2} {{eth0 true} n3}]")
+	members[2].Health.Interfaces = []network.Interface{on("eth0", "10.0.0.0/24"), members[2].Health.Interfaces[1]}
+	expect("n3 is in another rack", "[{{eth0 true} n2} {{mgmt0 true} n3}]")
+	p.Owner = func(netip.Addr) string { return "n2" }
+	expect("no requests arrive here", "[]")
+}
+
+func TestNodesStepBackWithOneThatHasSeenRewrittenPackets(t *testing.T) {
+	p, members := withManagement(t)
+	members[1].Health.SteppedBack = true
+	members[2].Health.SteppedBack, members[2].Health.SawRewrite = true, true
+	p.SetMembers(members)
+	if table, _ := p.Update(epoch); table.RewrittenAt != "n3" {
+		t.Errorf("the witness is %q, want n3", table.RewrittenAt)
+	}
+}
+
+func TestConnectionsAreKeptOnlyWhileOtherNodesGetTheNewOnes(t *testing.T) {
+	p, members := withManagement(t)
+	some, none := members[0].Health.Lingering, network.AddressFilter{}
+	for _, c := range []struct {
+		story, owner   string
+		lingering      network.AddressFilter
+		draining, kept bool
+	}{
+		{"the address has moved", "n2", some, false, true},
+		{"the connections have ended", "n2", none, false, false},
+		{"the address is back", "n1", some, false, false},
+		{"the node is drained", "n1", none, true, true},
+	} {
+		p.Owner = func(netip.Addr) string { return c.owner }
+		table, _ := p.Update(epoch)
+		if _, kept := p.Kept(table, c.lingering, c.draining)[vipAddr]; kept != c.kept {
+			t.Errorf("%s: connections are kept: %t", c.story, kept)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/go-kit/log/level"
+
+	"heraldlb.io/herald/internal/steering"
+)
+
+// This file decides when the rules end, and when the connections that they have kept do.
+
+// signalSkew is how long after the speaker this container may get its signal when the node shuts down.
+const signalSkew = time.Second
+
+// confirm returns why a speaker really ends. A shutdown stops all containers at once. A kubelet that restarts them waits for the
+// end of one before it stops the next, and the speaker does not end before it has the answer.
+func (s *server) confirm(ctx context.Context, why steering.Ending) steering.Ending {
+	if why != steering.Shutdown {
+		return why
+	}
+	select {
+	case <-s.stopping:
+		return why
+	case <-time.After(signalSkew):
+	case <-ctx.Done():
+	}
+	return steering.Restart
+}
+
+// leave does what is left after the speaker has ended.
+func (s *server) leave() error {
+	s.mu.Lock()
+	ending, table, keeps := s.ending, s.table, s.keepsConnections()
+	s.mu.Unlock()
+	switch {
+	case ending == steering.Removal:
+		return s.removeRules()
+	case ending == steering.Shutdown && keeps:
+		time.Sleep(steering.Settling) // until short requests have finished, and all nodes send new connections elsewhere
+		done, err := s.kernel.ResetBeforeShutdown(table)
+		s.logResets("this node shuts down", done, err)
+	}
+	return nil
+}
+
+func (s *server) removeRules() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	level.Info(s.logger).Log("msg", "this container is removed from the node: removing its nftables tables")
+	s.table = steering.Table{} // so that probes on their way write no rules again
+	return s.kernel.Remove()
+}
+
+// keepsConnections is called with the lock held.
+func (s *server) keepsConnections() bool { return len(s.table.Kept) > 0 && !s.fault.Exists() }
+
+// resetOrphans looks for kept connections without a pod after each change of the pods, and goes on while pods are ending.
+func (s *server) resetOrphans(ctx context.Context) {
+	var next time.Time // no reading before this time
+	var again <-chan time.Time
+	for waitToRead(ctx, s.podsChanged, again, next) {
+		s.mu.Lock()
+		table, keeps := s.table, s.keepsConnections()
+		s.mu.Unlock()
+		if !keeps {
+			continue
+		}
+		began := cpuTime()
+		done, more, err := s.kernel.ResetOrphans(table)
+		if done == (steering.Resets{}) { // the next pod of a rollout must not wait because this one had many connections
+			next = time.Now().Add(pauseAfter(0, cpuTime()-began))
+		}
+		s.logResets("their pods are gone", done, err)
+		if more {
+			again = time.After(renewInterval)
+		}
+	}
+}
+
+func (s *server) logResets(why string, done steering.Resets, err error) {
+	if err != nil {
+		level.Warn(s.logger).Log("msg", "cannot reset connections: clients that only receive go on waiting", "reason", why, "err", err)
+	} else if done != (steering.Resets{}) {
+		level.Info(s.logger).Log("msg", "connections were reset", "reason", why, "reset", done.Sent, "unanswered", done.Unanswered)
+	}
+}

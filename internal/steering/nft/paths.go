@@ -1,0 +1,92 @@
+package nft
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"heraldlb.io/herald/internal/netfilter"
+	"heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/steering/rules"
+)
+
+// pathTries is how many probes a path gets in one round. Together, they wait until the kernel has repeated the first (see try).
+const pathTries = 4
+
+// ProbePaths probes some of a Table's paths at once, and returns those on which nothing comes back. Like Probe, it takes a second
+// then, and can run at the same time as other methods.
+func (d *Driver) ProbePaths(t steering.Table, paths []steering.Path) (lost []steering.Path, err error) {
+	priorities := d.priorities.Load()
+	if priorities == nil {
+		return nil, errors.New("there are no rules to probe yet")
+	}
+	r := pathRound{waiting: map[steering.Path]prober{}, sent: map[prober]map[string]steering.Path{}}
+	defer r.close()
+	for _, addr := range t.ProbeAddresses() {
+		for _, path := range paths {
+			if _, exists := (*priorities)[path]; exists && path.IPv4 == addr.Is4() {
+				r.waiting[path] = prober{d.name(), addr}
+			}
+		}
+	}
+	for range pathTries {
+		for path := range r.waiting {
+			if err := r.send(path, (*priorities)[path]); err != nil {
+				return nil, err
+			}
+		}
+		if all, err := waitFor(r.readAnswers); all || err != nil {
+			return nil, err
+		}
+	}
+	return slices.Collect(maps.Keys(r.waiting)), nil
+}
+
+// pathRound is a round of probes. Their source ports tell them apart.
+type pathRound struct {
+	waiting map[steering.Path]prober
+	sent    map[prober]map[string]steering.Path // by their keys in rules.ProbeAnswers
+	sockets []int
+}
+
+func (r *pathRound) send(path steering.Path, priority uint32) error {
+	p := r.waiting[path]
+	socket, err := p.send(rules.HolderPort(p.name), priority)
+	if errors.Is(err, errNoRoute) {
+		delete(r.waiting, path)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	r.sockets = append(r.sockets, socket)
+	if r.sent[p] == nil {
+		r.sent[p] = map[string]steering.Path{}
+	}
+	port, err := sourcePort(socket)
+	r.sent[p][ruleset.Uint16(port).Bytes] = path
+	return err
+}
+
+// readAnswers reports whether a probe has come back on each path.
+func (r *pathRound) readAnswers() (all bool, err error) {
+	for p, paths := range r.sent {
+		keys, err := netfilter.Keys(p.ipTable(), rules.ProbeAnswers)
+		if err != nil {
+			return false, err
+		}
+		for _, key := range keys {
+			delete(r.waiting, paths[key])
+		}
+	}
+	return len(r.waiting) == 0, nil
+}
+
+func (r *pathRound) close() {
+	for _, socket := range r.sockets {
+		unix.Close(socket)
+	}
+}
