@@ -17,7 +17,7 @@ import (
 )
 
 // opened are the connections that each client opens to each address before each event.
-var opened = []plan.Use{plan.Idle, plan.Idle, plan.Idle, plan.Busy, plan.HalfClosed}
+var opened = []plan.Use{plan.Idle, plan.Idle, plan.Idle, plan.Busy, plan.HalfClosed, plan.Silent}
 
 const (
 	// reusedPorts is the number of source ports that each client uses again and again for each address.
@@ -110,7 +110,7 @@ func (cs *clients) connect(state plan.State) error {
 
 // hold opens a connection to a target and keeps it.
 func (cs *clients) hold(t target, use plan.Use, port uint16) error {
-	c, answer, err := open(cs.Context(), cs.lab.DialerFrom(t.from, port), t.addr, use)
+	c, answer, err := open(cs.Context(), cs.lab.DialerFrom(t.from, port), netip.AddrPortFrom(t.addr, cs.serverPort(t, use)), use)
 	if err != nil {
 		return fmt.Errorf("%s: %w", t, err)
 	}
@@ -121,6 +121,16 @@ func (cs *clients) hold(t target, use plan.Use, port uint16) error {
 	}
 	cs.add(c)
 	return nil
+}
+
+func (cs *clients) serverPort(t target, use plan.Use) uint16 {
+	switch {
+	case use.Streams():
+		return app.StreamPort
+	case cs.Forwards && t.from == lab.Remote:
+		return forwardedPort
+	}
+	return app.EchoPort
 }
 
 func (cs *clients) add(c *connection) {
@@ -141,7 +151,7 @@ func (cs *clients) fromPods(state plan.State, opening *group, use func(*connecti
 		for _, to := range []netip.Addr{server.IPv4, server.IPv6} {
 			opening.run(func() error {
 				name := fmt.Sprintf("the pod on %s to %s", node, to)
-				c, _, err := open(cs.Context(), dial, to, plan.Outgoing)
+				c, _, err := open(cs.Context(), dial, netip.AddrPortFrom(to, app.EchoPort), plan.Outgoing)
 				if err != nil {
 					return fmt.Errorf("%s: %w", name, err)
 				}

@@ -41,7 +41,7 @@ spec: {transmitInterval: 700, receiveInterval: 700, detectMultiplier: 3}
 apiVersion: heraldlb.io/v1beta1
 kind: BGPPeer
 metadata: {name: router}
-spec: {peerAddress: 192.0.2.1, peerPort: %d, peerASN: 64513, myASN: 64512, connectTime: 2s, families: [IPv4, IPv6], gracefulRestart: {restartTime: 60s}, bfdProfile: slow}
+spec: {peerAddress: 192.0.2.1, peerPort: %d, peerASN: 64513, myASN: 64512, connectTime: 2s, families: [%s], gracefulRestart: {restartTime: 60s}, bfdProfile: slow}
 `
 )
 
@@ -83,7 +83,8 @@ type loadBalancer struct {
 func startCluster(t *testing.T, root string, h plan.History) *cluster {
 	own := install.Own(t, root, "history", lab.Options{
 		Light: true, Nodes: len(h.Cluster.Nodes), Gateway: h.Cluster.TwoNetworks, Out: io.Discard,
-		Liveness: []string{string(plan.Steering)}, // its restart is what ends the harm of outdated rules
+		Management: len(h.Cluster.SecondRack) > 0,
+		Liveness:   []string{string(plan.Steering)}, // its restart is what ends the harm of outdated rules
 	})
 	c := &cluster{T: t, Cluster: h.Cluster, root: root, lab: own.Lab, kube: own.Kube}
 	t.Cleanup(c.logIfFailed)
@@ -110,7 +111,27 @@ func (c *cluster) prepareNetwork() {
 	}
 	// With BGP, the router would redirect the client to one node, also after its death.
 	c.check(c.lab.InNet(lab.Client, func() error { return os.WriteFile("/proc/sys/net/ipv6/conf/eth0/accept_redirects", []byte("0"), 0) }))
+	if len(c.SecondRack) > 0 {
+		c.divideIntoRacks()
+	}
 	c.switches = watchSwitches(c)
+	if c.Forwards {
+		c.switches.forwardPort()
+	}
+}
+
+// divideIntoRacks gives each rack one half of the LAN's subnet.
+func (c *cluster) divideIntoRacks() {
+	const script = `ip address flush dev eth0 scope global; ip address add 192.0.2.%d/25 dev eth0
+		ip route replace default via 192.0.2.%d; echo 1 >/proc/sys/net/ipv4/conf/all/rp_filter`
+	c.run(lab.Router, "ip", "address", "add", "192.0.2.129/25", "dev", "eth0")
+	for _, node := range c.Nodes {
+		host, router := c.lab.Host(node).IPv4.As4()[3], 1
+		if slices.Contains(c.SecondRack, node) {
+			host, router = host+128, router+128
+		}
+		c.run(node, "sh", "-ec", fmt.Sprintf(script, host, router))
+	}
 }
 
 func (c *cluster) findNetworks() {
@@ -168,7 +189,11 @@ func (c *cluster) createServices() {
 	advertisement, format4, format6 := "L2Advertisement", "192.0.2.20%d", "2001:db8:1::20%d"
 	if c.BGP {
 		advertisement, format4, format6 = "BGPAdvertisement", "203.0.113.20%d", "2001:db8:9::20%d"
-		manifest = fmt.Appendf(nil, bgpPeer, lab.RouterBFDPort)
+		families := "IPv4, IPv6"
+		if len(c.SecondRack) > 0 {
+			families = "IPv4"
+		}
+		manifest = fmt.Appendf(nil, bgpPeer, lab.RouterBFDPort, families)
 	}
 	for i, s := range c.Services {
 		v4, v6 := netip.MustParseAddr(fmt.Sprintf(format4, i)), netip.MustParseAddr(fmt.Sprintf(format6, i))

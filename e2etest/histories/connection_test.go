@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"strconv"
@@ -39,14 +40,10 @@ type connection struct {
 var errCorrupted = errors.New("wrong data")
 
 // open opens a connection, and returns it with the application's greeting.
-func open(ctx context.Context, dial probe.DialFunc, to netip.Addr, use plan.Use) (*connection, app.Answer, error) {
+func open(ctx context.Context, dial probe.DialFunc, to netip.AddrPort, use plan.Use) (*connection, app.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	port := uint16(app.EchoPort)
-	if use == plan.HalfClosed {
-		port = app.StreamPort
-	}
-	conn, err := dial(ctx, "tcp", netip.AddrPortFrom(to, port).String())
+	conn, err := dial(ctx, "tcp", to.String())
 	if err != nil {
 		return nil, app.Answer{}, err
 	}
@@ -113,9 +110,18 @@ func (c *connection) send() int64 {
 // outcome waits until the connection has carried new data or has ended. If ctx is done before, it hangs.
 func (c *connection) outcome(ctx context.Context) plan.Outcome {
 	want := c.received.Load() + 2 // the next line of the stream may have been sent before now
-	if c.Use != plan.HalfClosed {
+	if !c.Use.Streams() {
 		want = c.send()
 	}
+	return c.waitForLine(ctx, want)
+}
+
+// waitForEnd is like outcome, but sends nothing.
+func (c *connection) waitForEnd(ctx context.Context) plan.Outcome {
+	return c.waitForLine(ctx, math.MaxInt64)
+}
+
+func (c *connection) waitForLine(ctx context.Context, want int64) plan.Outcome {
 	for c.received.Load() < want {
 		select {
 		case <-c.ended:
@@ -134,7 +140,7 @@ func (c *connection) outcome(ctx context.Context) plan.Outcome {
 // nextRetransmission returns when the connection repeats lost data at the latest, after an outage that has ended at some time. TCP
 // doubles its pauses, so the last one can be as long as the outage was.
 func (c *connection) nextRetransmission(outageEnded time.Time) time.Time {
-	if c.Use != plan.Busy && c.Use != plan.HalfClosed && c.Use != plan.Outgoing {
+	if c.Use != plan.Busy && !c.Use.Streams() && c.Use != plan.Outgoing {
 		return outageEnded // it has sent nothing
 	}
 	return outageEnded.Add(outageEnded.Sub(*c.lastLine.Load()))

@@ -61,6 +61,15 @@ func (c *cluster) begin(step plan.Step) {
 		c.install(step.After.Container)
 	case plan.PowerFailure:
 		c.each(step.Event, c.lab.Kill)
+	case plan.Shutdown:
+		c.kubectl("cordon", step.Nodes[0])
+		c.each(step.Event, c.lab.Shutdown)
+	case plan.Halt:
+		c.kubectl("cordon", step.Nodes[0])
+		c.each(step.Event, c.lab.Halt)
+		c.run(step.Nodes[0], "nft", "flush", "ruleset")
+	case plan.LosePods:
+		c.each(step.Event, func(ctx context.Context, node string) error { return c.lab.Cut(ctx, node+"/mgmt0") })
 	case plan.PullCable:
 		c.each(step.Event, func(ctx context.Context, node string) error { return c.lab.Cut(ctx, node+"/eth0") })
 	case plan.Isolate, plan.Split:
@@ -90,7 +99,10 @@ func (c *cluster) end(e plan.Event) {
 		})
 	case plan.PowerFailure:
 		c.each(e, c.lab.Start)
-	case plan.PullCable:
+	case plan.Shutdown, plan.Halt:
+		c.each(e, c.lab.Start)
+		c.kubectl("uncordon", e.Nodes[0])
+	case plan.PullCable, plan.LosePods:
 		c.each(e, c.lab.Heal)
 	case plan.Isolate, plan.Split:
 		c.check(c.lab.HealPartition(c.Context()))

@@ -52,7 +52,7 @@ func (p *player) judgeConnections(step plan.Step) {
 	}
 	// Streams would disturb the judge of quiet, and connections that were opened during events would become too many.
 	p.clients.release(func(c *connection) bool {
-		return outcomes[c] != plan.Alive || c.Use == plan.HalfClosed || c.Use == plan.Fresh
+		return outcomes[c] != plan.Alive || c.Use.Streams() || c.Use == plan.Fresh
 	})
 }
 
@@ -103,10 +103,14 @@ func (p *player) outcomes(step plan.Step, served map[plan.Service]time.Time) map
 				wait += 2 * containerRestart // TCP doubles its pauses
 			}
 		}
+		observe := c.outcome
+		if step.Tells(c.Connection) {
+			observe = c.waitForEnd
+		}
 		checks.Go(func() {
 			ctx, cancel := context.WithTimeout(p.Context(), wait)
 			defer cancel()
-			got := c.outcome(ctx)
+			got := observe(ctx)
 			mu.Lock()
 			defer mu.Unlock()
 			outcomes[c] = got

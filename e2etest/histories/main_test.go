@@ -25,7 +25,7 @@ import (
 )
 
 // fixedSeeds are played by default, and in CI.
-var fixedSeeds = []uint64{11, 21}
+var fixedSeeds = []uint64{11, 21, 77101}
 
 var (
 	newSeeds     = flag.Duration("new-seeds", 0, "for how long to play new seeds, after those of the known faults")

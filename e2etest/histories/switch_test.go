@@ -43,7 +43,7 @@ const switchRules = `table bridge histories {
 		type filter hook prerouting priority -300
 		counter name frames
 		tcp flags & rst == rst counter name resets
-		iifname { %[1]q, %[2]q } tcp dport { %[3]d, %[4]d } add @entries { tcp sport . ether daddr }
+		iifname { %[1]q, %[2]q } tcp dport { %[3]d, %[4]d, %[5]d } add @entries { tcp sport . ether daddr }
 		meta l4proto { tcp, udp } th sport { 80, %[3]d, %[4]d } goto limited
 		meta l4proto { tcp, udp } th dport { 80, %[3]d, %[4]d } goto limited
 	}
@@ -56,8 +56,18 @@ var switchTable = &nftables.Table{Name: "histories", Family: nftables.TableFamil
 type switches struct{ *cluster }
 
 func watchSwitches(c *cluster) switches {
-	c.run(lab.Switch, "nft", fmt.Sprintf(switchRules, lab.Client, lab.Router, app.EchoPort, app.StreamPort))
+	c.run(lab.Switch, "nft", fmt.Sprintf(switchRules, lab.Client, lab.Router, app.EchoPort, app.StreamPort, forwardedPort))
 	return switches{c}
+}
+
+// forwardedPort leads to the echo port after forwardPort.
+const forwardedPort = 7100
+
+// forwardPort makes the switches track connections, and translate those to forwardedPort.
+func (s switches) forwardPort() {
+	const rules = "table ip host { chain forwarded { type nat hook prerouting priority -100; tcp dport %d dnat to :%d; }; }"
+	s.run(lab.Switch, "sh", "-ec", "echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables")
+	s.run(lab.Switch, "nft", fmt.Sprintf(rules, forwardedPort, app.EchoPort))
 }
 
 // frames returns how many frames have entered the switches, and how many of them were TCP resets.

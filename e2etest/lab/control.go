@@ -29,6 +29,7 @@ const (
 	opHeal          = "heal"
 	opKill          = "kill"
 	opShutdown      = "shutdown"
+	opHalt          = "halt"
 	opStart         = "start"
 	opPartition     = "partition"
 	opHealPartition = "heal-partition"
@@ -140,6 +141,8 @@ func (s *supervisor) handle(ctx context.Context, req request) response {
 		err = s.kill(ctx, req.Target)
 	case opShutdown:
 		err = s.shutDown(ctx, req.Target)
+	case opHalt:
+		err = s.halt(ctx, req.Target)
 	case opStart:
 		err = s.start(ctx, req.Target)
 	case opPartition:

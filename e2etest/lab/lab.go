@@ -302,6 +302,11 @@ func (l *Lab) Shutdown(ctx context.Context, node string) error {
 	return l.call(ctx, request{Op: opShutdown, Target: node})
 }
 
+// Halt is like Shutdown, but the node's kernel goes on answering, as during maintenance.
+func (l *Lab) Halt(ctx context.Context, node string) error {
+	return l.call(ctx, request{Op: opHalt, Target: node})
+}
+
 // Start powers on a node, connects it and returns when it is Ready. Only its disk has survived, with its images
 // and the kubelet's state. A killed process is started without waiting for it.
 func (l *Lab) Start(ctx context.Context, target string) error {

@@ -30,6 +30,14 @@ func (s *supervisor) killNode(ctx context.Context, name string) error {
 
 // shutDown stops a node in order. Its links lose the carrier last.
 func (s *supervisor) shutDown(ctx context.Context, name string) error {
+	if err := s.halt(ctx, name); err != nil {
+		return err
+	}
+	return s.net.power(context.WithoutCancel(ctx), name, false)
+}
+
+// halt ends all processes of a node in order. Its kernel goes on answering.
+func (s *supervisor) halt(ctx context.Context, name string) error {
 	if err := s.checkRunning(name); err != nil {
 		return err
 	}
@@ -40,7 +48,7 @@ func (s *supervisor) shutDown(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	return errors.Join(s.terminateContainers(ctx, name), s.killProcesses(name), s.net.power(ctx, name, false))
+	return errors.Join(s.terminateContainers(ctx, name), s.killProcesses(name))
 }
 
 // checkRunning returns an error unless the host is a node that is switched on.

@@ -21,10 +21,14 @@ const (
 	Idle       Use = "idle"         // it sends nothing until the cluster has settled
 	Busy       Use = "busy"         // it sends all the time
 	HalfClosed Use = "half-closed"  // it has closed its direction, and receives a stream
+	Silent     Use = "silent"       // it receives a stream, and sends no keepalives
 	Fresh      Use = "newly opened" // it connects during the event
 	ReusedPort Use = "reused port"  // it is idle, and its last connection had the same source port
 	Outgoing   Use = "outgoing"     // it is a pod, and sends to a server outside all the time
 )
+
+// Streams reports whether the server sends all the time, and the client does not.
+func (u Use) Streams() bool { return u == HalfClosed || u == Silent }
 
 // Connection is what was observed of a TCP connection.
 type Connection struct {
@@ -46,7 +50,7 @@ func (s Step) Least(c Connection) Outcome {
 		return s.leastOutgoing(c)
 	case s.survives(c):
 		return Alive
-	case s.mayHang(c):
+	case s.mayHang(c) && !s.Tells(c):
 		return Hangs
 	}
 	return Reset
@@ -65,7 +69,7 @@ func (s Step) survives(c Connection) bool {
 	if s.stopsPod(c.PodNode) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) {
 		return false
 	}
-	if s.breaksNothing() {
+	if s.breaksNothing() && s.cluster.canPassOn(c) {
 		return true
 	}
 	if len(c.Entries) != 1 || s.stopsNode(c.Entries[0]) {
@@ -88,7 +92,26 @@ func (s Step) breaksNothing() bool {
 		return false
 	}
 	harmless := s.Planned() || s.Process == Steering && !s.Ends
-	return harmless && !slices.ContainsFunc(s.Before.Faults, func(f Event) bool { return !f.is(Drain, PowerFailure) })
+	return harmless && s.runningNodesAreSound()
+}
+
+func (s Step) runningNodesAreSound() bool {
+	return !slices.ContainsFunc(s.Before.Faults, func(f Event) bool { return f.Kind != Drain && !f.stops() })
+}
+
+// canPassOn reports whether the network lets all entry nodes of a connection pass its packets to its node.
+func (cl Cluster) canPassOn(c Connection) bool {
+	return !slices.ContainsFunc(c.Entries, func(entry string) bool {
+		otherRack := slices.Contains(cl.SecondRack, entry) != slices.Contains(cl.SecondRack, c.Node)
+		return otherRack || cl.Forwards && entry != c.Node
+	})
+}
+
+// Tells reports whether a client must learn of the end of its connection without sending anything. The steering container
+// promises that for a node that stops in order.
+func (s Step) Tells(c Connection) bool {
+	stopsInOrder := s.is(Shutdown, Halt) && !s.Ends && s.on(c.Node)
+	return stopsInOrder && s.Before.Container && s.runningNodesAreSound() && c.Use != Fresh && c.Use != Outgoing
 }
 
 // mayHang reports whether a connection that breaks can also hang without the container.
@@ -97,6 +120,8 @@ func (s Step) mayHang(c Connection) bool {
 	case c.Use == ReusedPort: // a node still has the last connection in its table
 		return true
 	case s.freezesPod(c.PodNode):
+		return true
+	case c.Use == Silent && (s.stopsNode(c.Node) || s.forgets(c.Node)): // nothing arrives that it would acknowledge
 		return true
 	case c.Service.Local:
 		return false

@@ -14,9 +14,13 @@ const (
 	maxFaults = 2
 )
 
-// Generate returns the history of a seed. A change of this file gives all seeds other histories, so the table of known faults
-// then needs new seeds.
+// Generate returns the history of a seed. A change of this file gives other histories to all seeds that are not
+// recorded, so the table of known faults then needs new seeds.
 func Generate(seed uint64) History {
+	if h, isRecorded := recorded[seed]; isRecorded {
+		h.Seed = seed
+		return h
+	}
 	g := generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseCluster()
 	h := History{Seed: seed, Cluster: g.cluster, Start: g.state}
@@ -63,8 +67,22 @@ func (g *generator) chooseCluster() {
 			s.Owner = pick(g, g.state.Pods)
 		}
 	}
-	if g.oneIn(3) {
+	switch {
+	case !c.TwoNetworks && c.BGP && g.oneIn(2):
+		c.SecondRack = c.Nodes[(len(c.Nodes)+1)/2:]
+		c.useOnlyIPv4()
+	case !c.TwoNetworks && !c.BGP && g.oneIn(3):
+		// With distribution AllNodes, the nodes would step back before the first event.
+		c.Forwards, c.Services = true, slices.DeleteFunc(c.Services, func(s Service) bool { return s.AllNodes })
+		c.useOnlyIPv4()
+	case g.oneIn(3):
 		c.Services[g.IntN(len(c.Services))].Egress = true
+	}
+}
+
+func (c *Cluster) useOnlyIPv4() {
+	for i := range c.Services {
+		c.Services[i].IPv4, c.Services[i].IPv6 = true, false
 	}
 }
 
@@ -88,6 +106,9 @@ func (g *generator) next(ending bool) Event {
 	add(4, Event{Kind: MovePod, Nodes: g.victims(g.state.Pods, 1), To: g.oneOf(g.cluster.Nodes, g.freeForPod)})
 	add(2, Event{Kind: RollingUpdate})
 	add(2, Event{Kind: RemoveContainer})
+	add(5, Event{Kind: Shutdown, Nodes: g.victims(g.cluster.Nodes, 1)})
+	add(4, Event{Kind: Halt, Nodes: g.victims(g.withoutPod(), 1)})
+	add(6, Event{Kind: LosePods, Nodes: g.victims(g.cluster.Nodes, 1)})
 	add(7, Event{Kind: PowerFailure, Nodes: g.victims(g.cluster.Nodes, 1)})
 	add(3, Event{Kind: PullCable, Nodes: g.victims(g.cluster.Nodes, 1)})
 	add(2, Event{Kind: Isolate, Nodes: g.victims(g.cluster.Nodes, 1+g.IntN(2))})
@@ -120,7 +141,7 @@ func (g *generator) processFault(kind Kind, processes ...Process) Event {
 // possible reports whether an event can happen in the current state.
 func (g *generator) possible(e Event) bool {
 	s := g.state
-	needsAPI := e.is(Move, Drain, MovePod) || e.Ends && e.Process != APIServer || e.Process == APIServer && !e.Ends || e.Process == KubeProxy
+	needsAPI := e.is(Move, Drain, MovePod, Shutdown, Halt) || e.Ends && e.Process != APIServer || e.Process == APIServer && !e.Ends || e.Process == KubeProxy
 	switch {
 	case needsAPI && s.Frozen(APIServer):
 		return false
@@ -144,7 +165,9 @@ func (g *generator) possible(e Event) bool {
 		return s.Has(Freeze) && !g.waited
 	case Isolate, Split: // a lab has one partition at a time
 		return !s.Has(Isolate, Split) && g.keepsMajority(e)
-	case PowerFailure, PullCable:
+	case LosePods: // routers would go on to use the node
+		return g.cluster.TwoNetworks && !g.cluster.BGP && g.keepsMajority(e)
+	case PowerFailure, PullCable, Shutdown, Halt:
 		return g.keepsMajority(e)
 	}
 	return len(e.Nodes) > 0 || e.Process == APIServer
@@ -154,6 +177,10 @@ func (g *generator) possible(e Event) bool {
 func (g *generator) keepsMajority(e Event) bool {
 	connected := slices.DeleteFunc(slices.Clone(g.cluster.Nodes), g.state.after(e).disconnected)
 	return len(e.Nodes) > 0 && 2*len(connected) > len(g.cluster.Nodes)
+}
+
+func (g *generator) withoutPod() []string {
+	return slices.DeleteFunc(slices.Clone(g.cluster.Nodes), func(node string) bool { return slices.Contains(g.state.Pods, node) })
 }
 
 func (g *generator) freeForPod(node string) bool {

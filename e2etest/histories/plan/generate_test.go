@@ -16,14 +16,15 @@ func TestSeedAlwaysGivesTheSameHistory(t *testing.T) {
 	}
 }
 
-// About 40 seeds are played in half an hour.
-func TestFortySeedsHaveAllKindsOfClustersAndEvents(t *testing.T) {
+// About 60 seeds are played in half an hour, with the container.
+func TestSixtySeedsHaveAllKindsOfClustersAndEvents(t *testing.T) {
 	seen := map[string]bool{}
 	see := func(what ...any) { seen[fmt.Sprintf("%v", what)] = true }
-	for seed := range uint64(40) {
+	for seed := range uint64(60) {
 		h := Generate(seed + 1)
 		see("nodes", len(h.Cluster.Nodes))
 		see("two networks", h.Cluster.TwoNetworks, "BGP", h.Cluster.BGP)
+		see("two racks", len(h.Cluster.SecondRack) > 0, "forwards", h.Cluster.Forwards)
 		for _, s := range h.Cluster.Services {
 			see("Local", s.Local, "AllNodes", s.AllNodes)
 			see("IPv4", s.IPv4, "IPv6", s.IPv6)
@@ -38,9 +39,9 @@ func TestFortySeedsHaveAllKindsOfClustersAndEvents(t *testing.T) {
 		}
 	}
 	const (
-		clusters  = 5 + 4     // sizes; networks and protocols
+		clusters  = 5 + 4 + 3 // sizes; networks and protocols; racks and switches
 		services  = 4 + 3 + 2 // policies and distributions; families; egress
-		kinds     = 15
+		kinds     = 18
 		processes = 6 + 7 + 2*3 // killed, frozen, and both on up to two nodes
 	)
 	if want := clusters + services + kinds + processes; len(seen) != want {
@@ -75,7 +76,7 @@ func impossible(c Cluster, s Step) string {
 		return "there is no such container"
 	case !s.Ends && slices.ContainsFunc(append([]string{s.To}, s.Nodes...), s.Before.Off):
 		return "the node is off"
-	case s.Before.Frozen(APIServer) && (s.is(Move, Drain, MovePod, RollingUpdate) || s.Kind == PowerFailure && s.Ends):
+	case s.Before.Frozen(APIServer) && (s.is(Move, Drain, MovePod, RollingUpdate, Shutdown, Halt) || s.Kind == PowerFailure && s.Ends):
 		return "it needs the API server"
 	case s.Kind == Move && (c.BGP || !slices.Contains(s.Before.Pods, s.To)):
 		return "the addresses cannot move there"

@@ -25,7 +25,12 @@ type Cluster struct {
 	// TwoNetworks gives the nodes a management network, whose router has their default routes.
 	TwoNetworks bool
 	// BGP announces the addresses to the router. Otherwise they are announced by ARP and NDP.
-	BGP      bool
+	BGP bool
+	// SecondRack are the nodes whose uplinks are in another subnet. All nodes then have a strict rp_filter, and share only a
+	// management network without a router.
+	SecondRack []string
+	// Forwards means that the switch tracks connections and forwards a port, as a host of virtual machines does.
+	Forwards bool
 	Services []Service
 }
 
@@ -48,6 +53,8 @@ const (
 	Drain           Kind = "drain"
 	MovePod         Kind = "move of a pod"
 	RollingUpdate   Kind = "rolling update of the speakers"
+	Shutdown        Kind = "cordon and shutdown"
+	Halt            Kind = "cordon, and stop of all but the kernel" // the firewall is flushed too
 	AddContainer    Kind = "addition of the steering container"
 	RemoveContainer Kind = "removal of the steering container"
 )
@@ -56,6 +63,7 @@ const (
 const (
 	PowerFailure   Kind = "power failure"
 	PullCable      Kind = "pulled cable to the clients' network"
+	LosePods       Kind = "pulled cable to the pods' network"
 	Isolate        Kind = "partition from all other hosts"
 	Split          Kind = "partition from the cluster, but not from clients"
 	Kill           Kind = "kill and restart"
@@ -90,7 +98,7 @@ type Event struct {
 
 // lasts reports whether the event begins or ends a fault.
 func (e Event) lasts() bool {
-	return e.is(Drain, PowerFailure, PullCable, Isolate, Split, Freeze, FlushRuleset)
+	return e.is(Drain, Freeze, FlushRuleset) || e.Disconnects()
 }
 
 func (e Event) is(kinds ...Kind) bool { return slices.Contains(kinds, e.Kind) }
@@ -101,12 +109,16 @@ func (e Event) on(node string) bool { return slices.Contains(e.Nodes, node) }
 func (e Event) Planned() bool { return e.is(Move, Drain, MovePod, RollingUpdate) }
 
 // Disconnects reports whether the event takes its nodes off a network.
-func (e Event) Disconnects() bool { return e.is(PowerFailure, PullCable, Isolate, Split) }
+func (e Event) Disconnects() bool { return e.stops() || e.is(PullCable, LosePods, Isolate, Split) }
+
+// stops reports whether the event ends all processes of its nodes.
+func (e Event) stops() bool { return e.is(PowerFailure, Shutdown, Halt) }
 
 // Step is an event with the states around it.
 type Step struct {
 	Event
 	Before, After State
+	cluster       Cluster
 }
 
 // Steps returns the steps of the history.
@@ -115,7 +127,7 @@ func (h History) Steps() []Step {
 	state := h.Start
 	for _, e := range h.Events {
 		next := state.after(e)
-		steps = append(steps, Step{e, state, next})
+		steps = append(steps, Step{e, state, next, h.Cluster})
 		state = next
 	}
 	return steps
@@ -176,6 +188,12 @@ func (h History) String() string {
 	networks, protocol, container := "one network", "ARP and NDP", "without"
 	if h.Cluster.TwoNetworks {
 		networks = "two networks"
+	}
+	if len(h.Cluster.SecondRack) > 0 {
+		networks = "a second rack with " + strings.Join(h.Cluster.SecondRack, " and ")
+	}
+	if h.Cluster.Forwards {
+		networks = "a switch that forwards a port"
 	}
 	if h.Cluster.BGP {
 		protocol = "BGP"

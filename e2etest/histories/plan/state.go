@@ -49,9 +49,9 @@ func (s State) Frozen(p Process) bool {
 	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Process == p })
 }
 
-// Off reports whether a node has no power.
+// Off reports whether a node runs no process.
 func (s State) Off(node string) bool {
-	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind == PowerFailure && f.on(node) })
+	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.stops() && f.on(node) })
 }
 
 // disconnected reports whether a node is off a network.
