@@ -14,19 +14,15 @@ import (
 // signalSkew is how long after the speaker this container may get its signal when the node shuts down.
 const signalSkew = time.Second
 
-// confirm returns why a speaker really ends. A shutdown stops all containers at once. A kubelet that restarts them waits for the
-// end of one before it stops the next, and the speaker does not end before it has the answer.
-func (s *server) confirm(ctx context.Context, why steering.Ending) steering.Ending {
-	if why != steering.Shutdown {
-		return why
-	}
+// stopsToo reports whether this container is stopped together with its speaker, as in a shutdown. A kubelet that restarts them
+// waits for the end of one before it stops the next, and the speaker does not end before it has the answer.
+func (s *server) stopsToo() bool {
 	select {
 	case <-s.stopping:
-		return why
+		return true
 	case <-time.After(signalSkew):
-	case <-ctx.Done():
+		return false
 	}
-	return steering.Restart
 }
 
 // leave does what is left after the speaker has ended.

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -32,11 +33,14 @@ func TestConnectionsAreResetOnlyIfTheNodeShutsDown(t *testing.T) {
 			p, stopping := newPod(t, &kernel{}), make(chan struct{})
 			p.server.stopping = stopping
 			p.Steer(keeping(1))
-			p.after(time.Minute + 2500*time.Millisecond)
+			p.after(time.Minute)
 			time.AfterFunc(c.stopped, func() { close(stopping) })
 			p.Leave(t.Context(), c.ending)
+			idle.Notify(p.wake) // a last request
+			synctest.Wait()
 			p.kill()
 			<-stopping
+			synctest.Wait()
 			if err := p.server.leave(); err != nil || p.kernel.wasReset != c.resets {
 				t.Errorf("%s: connections are reset: %t (%v)", c.story, p.kernel.wasReset, err)
 			}

@@ -59,7 +59,8 @@ func (s *server) probe(ctx context.Context) {
 
 // probedAlike reports whether the same probes are sent for two Tables.
 func probedAlike(x, y steering.Table) bool {
-	return reflect.DeepEqual(x.Neighbors, y.Neighbors) && x.RewrittenAt == y.RewrittenAt && (len(x.Addresses) == 0) == (len(y.Addresses) == 0)
+	sameNetwork := reflect.DeepEqual(x.Neighbors, y.Neighbors) && x.RewrittenAt == y.RewrittenAt
+	return sameNetwork && (len(x.Addresses) == 0) == (len(y.Addresses) == 0)
 }
 
 // conclude adds an outcome to the verdict. If that changes, so do the rules. It is called with the lock held.

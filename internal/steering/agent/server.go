@@ -144,6 +144,7 @@ func (s *server) serve(ctx context.Context, conn net.Conn) {
 		defer s.mu.Unlock()
 		delete(s.speakers, news)
 	}()
+	stopsToo := sync.OnceValue(s.stopsToo) // the speaker waits only for the first answer
 	for out := json.NewEncoder(conn); ; {
 		message := response{News: true}
 		select {
@@ -152,7 +153,9 @@ func (s *server) serve(ctx context.Context, conn net.Conn) {
 			if !open {
 				return
 			}
-			r.Ending = s.confirm(ctx, r.Ending)
+			if r.Ending == steering.Shutdown && !stopsToo() {
+				r.Ending = steering.Restart
+			}
 			message = s.handle(r, news)
 		}
 		if out.Encode(message) != nil {
