@@ -92,9 +92,9 @@ func Lingering(t steering.Table) (out network.AddressFilter, err error) {
 func (e entry) isOpen() bool { return e.state >= tcpEstablished && e.state <= tcpCloseWait }
 
 // isAwaited reports whether the client of a TCP connection can still expect data. It cannot after it has acknowledged the
-// server's FIN.
+// server's FIN. An entry without an answer is that of a stray packet, although the kernel calls it established.
 func (e entry) isAwaited() bool {
-	return e.isOpen() && e.serverFlags&(closedFirst|unacknowledged) != closedFirst
+	return e.isOpen() && e.answered && e.serverFlags&(closedFirst|unacknowledged) != closedFirst
 }
 
 func (e entry) isTCPTo(t steering.Table) bool {

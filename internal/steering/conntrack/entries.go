@@ -52,6 +52,7 @@ type entry struct {
 	source          netip.AddrPort // of the client, as the server sees it. ICMP has no ports
 	server          netip.AddrPort // that answers. Another one than flow.to if the kernel translates the destination
 	protocol, state uint8          // state is that of a TCP connection
+	answered        bool           // the server has sent a packet
 	serverFlags     uint8          // of a TCP connection
 }
 
@@ -126,6 +127,8 @@ func parse(msg []byte) (e entry, ok bool) {
 				sourcePort = ad.Uint16()
 			case replyPorts<<8 | nl.CTA_PROTO_SRC_PORT:
 				serverPort = ad.Uint16()
+			case nl.CTA_STATUS:
+				e.answered = ad.Uint32()&seenReply != 0
 			case tcp<<8 | nl.CTA_PROTOINFO_TCP_FLAGS_REPLY:
 				e.serverFlags = uint8(ad.Uint16() >> 8) // a mask follows
 			case tcp<<8 | nl.CTA_PROTOINFO_TCP_STATE:

@@ -25,6 +25,8 @@ func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
 	c.owned("n1")
 	table := steering.Table{Addresses: map[netip.Addr]string{vips[0]: steering.EntryNode, vips[1]: steering.EntryNode}}
 	c.connect(6)
+	c.sendsTo("n1", "n2")
+	strays(t, c, 3, 82, ackPSH) // no Service has this port
 	// A pod on a dead node.
 	c.nft("n1", fmt.Sprintf("table ip dead { chain prerouting { type nat hook prerouting priority -101; ip daddr %s tcp dport 81 dnat to 192.0.2.250:80; }; }", vips[0]))
 	c.in("n1", func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o644) })
