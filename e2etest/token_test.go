@@ -131,7 +131,7 @@ func TestTokenPermissions(t *testing.T) {
 		token := speakerToken(t, "n1")
 		checkAllowed(t, allowedRequests(t, token), everyAccount, configuration, []string{
 			"list services", "list nodes", "list nodesummaries.heraldlb.io", "list endpointslices.discovery.k8s.io", "list secrets in herald-system", "list daemonsets.apps in herald-system",
-			"create events.events.k8s.io",
+			"get pods in herald-system", "create events.events.k8s.io",
 			// Only for its own node: TestSpeakerWritesOnlyItsOwnObjects.
 			"list speakers.heraldlb.io", "create speakers.heraldlb.io", "delete speakers.heraldlb.io", "update speakers/status.heraldlb.io",
 			"list announcementslices.heraldlb.io", "create announcementslices.heraldlb.io", "update announcementslices.heraldlb.io",

@@ -54,8 +54,9 @@ func TestRequiredRightsMatchTheManifests(t *testing.T) {
 				}
 				delete(granted, r)
 			}
-			// heraldctl does not miss it with earlier versions of Herald, which have no use for it.
+			// heraldctl does not miss these with earlier versions of Herald, which have no use for them.
 			delete(granted, Right{Account: "herald-speaker", Verb: "get", Resource: "namespaces", Own: true})
+			delete(granted, Right{Account: "herald-speaker", Verb: "get", Resource: "pods", Own: true})
 			for r := range granted {
 				t.Errorf("the manifest grants %+v, which is not required", r)
 			}
