@@ -17,7 +17,7 @@ import (
 // explained are the parts of the cluster that explanations require.
 var explained = want{
 	needed: []part{configuration, services, endpointSlices},
-	useful: []part{speakers, announcementSlices, nodes, namespaces, externalIPs, apiServers},
+	useful: []part{speakers, speakerProbes, announcementSlices, nodes, namespaces, externalIPs, apiServers},
 }
 
 func (a *app) explain() *cobra.Command {

@@ -123,7 +123,8 @@ func (a *app) events() *cobra.Command {
 }
 
 func (a *app) speakers() *cobra.Command {
-	return a.list("speakers", "List the speakers and their state", "heraldctl speakers", want{needed: []part{speakerStates}, useful: []part{daemonSet, nodes, announcementSlices}},
+	return a.list("speakers", "List the speakers and their state", "heraldctl speakers",
+		want{needed: []part{speakerStates}, useful: []part{speakerProbes, daemonSet, nodes, announcementSlices}},
 		func(s *report.Snapshot) error {
 			all := report.Speakers(s)
 			return printList(a, all, func(sp report.Speaker) string { return "node/" + sp.Node },
@@ -149,7 +150,7 @@ func (a *app) announcements() *cobra.Command {
 	var node, service, ip string
 	var cmd *cobra.Command
 	cmd = a.namespaced(a.list("announcements", "List the addresses and the nodes that announce them", "heraldctl announcements --service default/web",
-		want{needed: []part{announcementSlices}, useful: []part{speakers}},
+		want{needed: []part{announcementSlices}, useful: []part{speakers, speakerProbes}},
 		func(s *report.Snapshot) error {
 			f := report.Filter{Node: node}
 			var err error

@@ -87,6 +87,13 @@ var (
 		}
 		return speakers.read(ctx, r)
 	}, speakers.watch}
+	// speakerProbes are the pods, which show whether speakers hang. If they cannot be read, the Speakers decide alone.
+	speakerProbes = part{name: pods.name, read: func(ctx context.Context, r *reader) error {
+		if !r.out.FromConfigMap { // otherwise, speakerStates reads them
+			_ = pods.read(ctx, r)
+		}
+		return nil
+	}}
 	announcementSlices = listPart(report.InputAnnouncements, herald, "announcementslices", "", func(s *report.Snapshot, all []v1beta1.AnnouncementSlice) {
 		s.AnnouncementSlices = all
 	})

@@ -12,7 +12,8 @@ import (
 )
 
 // overall are the parts of the cluster in which status finds problems.
-var overall = want{needed: []part{services}, useful: []part{configuration, speakerStates, daemonSet, announcementSlices, nodes, lease}}
+var overall = want{needed: []part{services},
+	useful: []part{configuration, speakerStates, speakerProbes, daemonSet, announcementSlices, nodes, lease}}
 
 func (a *app) status() *cobra.Command {
 	cmd := a.namespaced(a.listing("status", "Show whether Services are reachable, the causes if not, and the state of Herald", "heraldctl status", overall, func(s *report.Snapshot) error {

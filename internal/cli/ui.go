@@ -44,7 +44,8 @@ those who know its address, and reads the cluster with your own permissions. It 
 
 // shown are the parts of the cluster on the page.
 var shown = want{needed: []part{configuration},
-	useful: []part{services, externalIPs, apiServers, endpointSlices, nodes, namespaces, speakerStates, daemonSet, announcementSlices, events, lease}}
+	useful: []part{services, externalIPs, apiServers, endpointSlices, nodes, namespaces, speakerStates, speakerProbes,
+		daemonSet, announcementSlices, events, lease}}
 
 func (a *app) savePage(ctx context.Context, name string) error {
 	s, _, err := a.snapshot(ctx, shown)

@@ -36,9 +36,13 @@ const maxMissing = 100
 
 // SpeakersOf evaluates the Speakers of a cluster. ready reports whether a Node is Ready. If it is not, perhaps only the kubelet has failed: its
 // speaker is current while the speaker of a Ready node sees it.
-func SpeakersOf(all []*v1beta1.Speaker, ready func(node string) bool) Speakers {
-	all = withoutRefuted(all)
+//
+// notAnswering are the nodes whose speakers fail their kubelets' probes, as far as the caller knows.
+func SpeakersOf(all []*v1beta1.Speaker, ready func(node string) bool, notAnswering ...string) Speakers {
+	hung := hanging(all, notAnswering)
+	all = withoutRefuted(all, hung)
 	out := Speakers{States: map[string]State{}, Unseen: unseen(all)}
+	maps.Copy(out.Unseen, hung)
 	out.Unreachable = unreachable(all, out.Unseen)
 	var announcing, witnesses []*v1beta1.Speaker
 	for _, s := range all {
@@ -77,9 +81,28 @@ func missedByMajority(all []*v1beta1.Speaker) map[string][]string {
 	})
 }
 
+// hanging returns the speakers that last reported to be ready, but answer neither their kubelet nor another speaker. One other
+// speaker is enough, because it may be the only one that runs.
+func hanging(all []*v1beta1.Speaker, notAnswering []string) map[string]bool {
+	out := map[string]bool{}
+	for _, s := range all {
+		if !slices.Contains(notAnswering, s.Name) || !meta.IsStatusConditionTrue(s.Status.Conditions, v1beta1.SpeakerReady) {
+			continue
+		}
+		misses := func(other *v1beta1.Speaker) bool {
+			return slices.Contains(missing(other), s.Name) && writtenAfter(other, s)
+		}
+		standsIn := func(other *v1beta1.Speaker) bool { return slices.Contains(other.Status.Gossip.Away, s.Name) }
+		if slices.ContainsFunc(all, misses) && !slices.ContainsFunc(all, standsIn) {
+			out[s.Name] = true
+		}
+	}
+	return out
+}
+
 // withoutRefuted returns the Speakers without what absent ones say about nodes that have returned since. A speaker that hangs
 // cannot withdraw its report, and the remaining ones may be no majority.
-func withoutRefuted(all []*v1beta1.Speaker) []*v1beta1.Speaker {
+func withoutRefuted(all []*v1beta1.Speaker, hung map[string]bool) []*v1beta1.Speaker {
 	missed, out := missedByMajority(all), slices.Clone(all)
 	isRefuted := func(reporter, subject *v1beta1.Speaker) bool {
 		refutes := func(third *v1beta1.Speaker) bool {
@@ -87,7 +110,7 @@ func withoutRefuted(all []*v1beta1.Speaker) []*v1beta1.Speaker {
 			seesSubject := missed[third.Name] == nil && !slices.Contains(missing(third), subject.Name)
 			return isAbsent && seesSubject && writtenAfter(third, reporter)
 		}
-		return writtenAfter(subject, reporter) && slices.ContainsFunc(all, refutes)
+		return writtenAfter(subject, reporter) && (hung[reporter.Name] || slices.ContainsFunc(all, refutes))
 	}
 	for _, subject := range all {
 		for _, name := range missed[subject.Name] {

@@ -156,6 +156,21 @@ func TestSpeakersThatHangAreNoWitnessesAgainstANodeThatHasReturned(t *testing.T)
 	}
 }
 
+// By their reports alone, the third speaker could just as well be cut off from two that run.
+func TestKubeletsShowThatAllSpeakersButOneHang(t *testing.T) {
+	r := newRing(3)
+	r.sees(0, 2)
+	r.sees(2, 3)
+	for _, s := range r {
+		s.Status.Conditions = []metav1.Condition{{Type: v1beta1.SpeakerReady, Status: metav1.ConditionTrue}}
+	}
+	for _, c := range []struct{ notAnswering, unseen []string }{{nil, r.names(2, 3)}, {r.names(0, 2), r.names(0, 2)}} {
+		if got := slices.Sorted(maps.Keys(SpeakersOf(r, allReady, c.notAnswering...).Unseen)); !slices.Equal(got, c.unseen) {
+			t.Errorf("%v fail their probes, and %v are unseen, want %v", c.notAnswering, got, c.unseen)
+		}
+	}
+}
+
 // The kubelet can be down for hours while its node announces addresses.
 func TestWhoseReportsAreCurrent(t *testing.T) {
 	for _, c := range []struct {

@@ -56,9 +56,20 @@ func (s *Snapshot) speakers() reports.Speakers {
 	out := reports.SpeakersOf(Pointers(s.Speakers), func(node string) bool {
 		status := ready[node].Status
 		return !deleted[node] && (status == corev1.ConditionTrue || status == "")
-	})
+	}, s.speakersNotAnswering()...)
 	maps.DeleteFunc(out.States, func(node string, _ reports.State) bool { return deleted[node] })
 	return out
+}
+
+// speakersNotAnswering returns the nodes whose speakers run, but fail their readiness probes.
+func (s *Snapshot) speakersNotAnswering() (nodes []string) {
+	fails := func(c corev1.ContainerStatus) bool { return c.Name == "speaker" && c.State.Running != nil && !c.Ready }
+	for i := range s.Pods {
+		if p := &s.Pods[i]; slices.ContainsFunc(p.Status.ContainerStatuses, fails) {
+			nodes = append(nodes, p.Spec.NodeName)
+		}
+	}
+	return nodes
 }
 
 // deletedNodes returns the nodes that no longer exist, but whose reports do. Kubernetes deletes these a little later.
