@@ -19,6 +19,9 @@ import (
 	"heraldlb.io/herald/e2etest/wait"
 )
 
+// lastWithoutContainer is the index of the last build whose default installation has no steering container.
+const lastWithoutContainer = 3
+
 // With the default installation, connections survive all that an administrator plans.
 func TestNothingPlannedBreaksAConnection(t *testing.T) {
 	needsKubeProxy(t)
@@ -26,17 +29,19 @@ func TestNothingPlannedBreaksAConnection(t *testing.T) {
 		s := begin(t)
 		s.planChanges(s.holdWith(defaultManifest(), "dev"))
 	})
-	t.Run("after an upgrade", func(t *testing.T) {
-		earlier := build(t, parts.EarlierBuilds[len(parts.EarlierBuilds)-1])
-		s := begin(t)
-		c := s.holdWith(earlier.Manifest, parts.ImageTag)
-		s.kubectl("apply", "--server-side", "-f", defaultManifest())
-		s.settled("dev")
-		s.survived("the upgrade", c)
-		s.planChanges(c)
-	})
+	for _, commit := range parts.EarlierBuilds[lastWithoutContainer:] {
+		t.Run("after an upgrade from "+commit[:7], func(t *testing.T) {
+			earlier := build(t, commit)
+			s := begin(t)
+			c := s.holdWith(earlier.Manifest, parts.ImageTag)
+			s.kubectl("apply", "--server-side", "-f", defaultManifest())
+			s.settled("dev")
+			s.survived("the upgrade", c)
+			s.planChanges(c)
+		})
+	}
 	t.Run("after an upgrade of the steering container", func(t *testing.T) {
-		earlier := build(t, parts.EarlierBuilds[len(parts.EarlierBuilds)-1])
+		earlier := build(t, parts.EarlierBuilds[lastWithoutContainer])
 		s := begin(t)
 		c := s.holdWith(earlier.Steering, parts.ImageTag)
 		for _, n := range cluster.Nodes()[:2] { // so that the owner may not be the node that has the connections
@@ -53,7 +58,7 @@ func TestNothingPlannedBreaksAConnection(t *testing.T) {
 // Service, so an owner is replaced first, one second and one last.
 func TestUpgradeThatAddsTheContainerBreaksNoConnection(t *testing.T) {
 	needsKubeProxy(t)
-	commit := parts.EarlierBuilds[len(parts.EarlierBuilds)-1]
+	commit := parts.EarlierBuilds[lastWithoutContainer]
 	for _, distribution := range []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes} {
 		across := func(s *transcript, upgrade func()) {
 			held := s.holdOnEachNode(distribution)

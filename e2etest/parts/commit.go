@@ -24,6 +24,7 @@ var EarlierBuilds = []string{
 	"dba37c97430f0a02268153e22ffd14a5a279654e",
 	"8c27f6277603012803cb5f5be16416f705f1d4a9",
 	"9a0b47ce2822ecf514482f8597fb5e6dd1ee7b4b",
+	"ae753f7f233050495debb498527f7dab769d5e04",
 }
 
 // ErrNoCommit means that the history of a checkout does not contain a commit, for example in a shallow clone.
