@@ -538,12 +538,18 @@ spec:
                 default: EntryNode
                 description: |-
                   distribution controls which nodes serve the connections to the addresses. EntryNode: the node that the router chooses
-                  serves them. AllNodes: each node serves a share, whatever the router chooses, and connections survive when the
-                  router chooses another node. This requires the steering container of the speakers.
+                  serves them. AllNodes: each node serves a share, whatever the router chooses, or with followPods each one that
+                  has endpoints. This requires the steering container of the speakers.
                 enum:
                 - EntryNode
                 - AllNodes
                 type: string
+              followPods:
+                default: true
+                description: |-
+                  followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP with
+                  distribution AllNodes. Its connections then depend on fewer nodes. It changes no route.
+                type: boolean
               ipAddressPoolSelectors:
                 description: ipAddressPoolSelectors select pools by their labels.
                   At least one selector must match.
@@ -2312,12 +2318,18 @@ spec:
                 default: EntryNode
                 description: |-
                   distribution controls which nodes serve the connections to the addresses. EntryNode: the owner of an address serves
-                  all of them. AllNodes: each node serves a share, and connections survive when the address moves. This requires the
-                  steering container of the speakers.
+                  all of them. AllNodes: each node serves a share, or with followPods each one that has endpoints. This requires
+                  the steering container of the speakers.
                 enum:
                 - EntryNode
                 - AllNodes
                 type: string
+              followPods:
+                default: true
+                description: |-
+                  followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster: as the owner,
+                  and for TCP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
+                type: boolean
               interfaces:
                 description: |-
                   interfaces lists the interfaces on which to announce the addresses, even if their subnets do not contain them. An
@@ -2531,9 +2543,9 @@ spec:
               rebalance:
                 default: Never
                 description: |-
-                  rebalance controls when an address moves from a working owner to a preferred node. Never: the address stays as
-                  long as its owner can serve it, because a move without steering breaks connections. OnPreference: the address moves
-                  as soon as preferredNodeSelectors prefer another node.
+                  rebalance controls when an address moves from a working owner to a preferred node. Never: the preference only
+                  chooses new owners. OnPreference: the address moves as soon as preferredNodeSelectors prefer another node. Without
+                  steering, that breaks its connections.
                 enum:
                 - Never
                 - OnPreference
@@ -2964,8 +2976,8 @@ spec:
               connections:
                 description: |-
                   connections is the number of open TCP connections to Service addresses that the node still serves while it
-                  is draining. At 0, the node can be stopped without breaking one. Reported only with steering, because otherwise
-                  connections break when addresses move.
+                  is draining or cordoned. At 0, the node can be stopped without breaking one. Reported only with steering, because
+                  otherwise connections break when addresses move.
                 format: int32
                 type: integer
               draining:

@@ -73,12 +73,19 @@ type BGPAdvertisementSpec struct {
 	Peers []string `json:"peers,omitempty"`
 
 	// distribution controls which nodes serve the connections to the addresses. EntryNode: the node that the router chooses
-	// serves them. AllNodes: each node serves a share, whatever the router chooses, and connections survive when the
-	// router chooses another node. This requires the steering container of the speakers.
+	// serves them. AllNodes: each node serves a share, whatever the router chooses, or with followPods each one that
+	// has endpoints. This requires the steering container of the speakers.
 	//
 	// +kubebuilder:default=EntryNode
 	// +optional
 	Distribution Distribution `json:"distribution,omitempty"`
+
+	// followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP with
+	// distribution AllNodes. Its connections then depend on fewer nodes. It changes no route.
+	//
+	// +kubebuilder:default=true
+	// +optional
+	FollowPods *bool `json:"followPods,omitempty"`
 
 	// returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
 	// router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on

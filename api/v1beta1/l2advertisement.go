@@ -83,21 +83,28 @@ type L2AdvertisementSpec struct {
 	// +optional
 	ServiceSelectors []metav1.LabelSelector `json:"serviceSelectors,omitempty"`
 
-	// rebalance controls when an address moves from a working owner to a preferred node. Never: the address stays as
-	// long as its owner can serve it, because a move without steering breaks connections. OnPreference: the address moves
-	// as soon as preferredNodeSelectors prefer another node.
+	// rebalance controls when an address moves from a working owner to a preferred node. Never: the preference only
+	// chooses new owners. OnPreference: the address moves as soon as preferredNodeSelectors prefer another node. Without
+	// steering, that breaks its connections.
 	//
 	// +kubebuilder:default=Never
 	// +optional
 	Rebalance Rebalance `json:"rebalance,omitempty"`
 
 	// distribution controls which nodes serve the connections to the addresses. EntryNode: the owner of an address serves
-	// all of them. AllNodes: each node serves a share, and connections survive when the address moves. This requires the
-	// steering container of the speakers.
+	// all of them. AllNodes: each node serves a share, or with followPods each one that has endpoints. This requires
+	// the steering container of the speakers.
 	//
 	// +kubebuilder:default=EntryNode
 	// +optional
 	Distribution Distribution `json:"distribution,omitempty"`
+
+	// followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster: as the owner,
+	// and for TCP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
+	//
+	// +kubebuilder:default=true
+	// +optional
+	FollowPods *bool `json:"followPods,omitempty"`
 
 	// returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
 	// router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on

@@ -93,8 +93,8 @@ type SpeakerStatus struct {
 	Draining bool `json:"draining,omitempty"`
 
 	// connections is the number of open TCP connections to Service addresses that the node still serves while it
-	// is draining. At 0, the node can be stopped without breaking one. Reported only with steering, because otherwise
-	// connections break when addresses move.
+	// is draining or cordoned. At 0, the node can be stopped without breaking one. Reported only with steering, because
+	// otherwise connections break when addresses move.
 	//
 	// +optional
 	Connections *int32 `json:"connections,omitempty"`

@@ -6,7 +6,7 @@ package v1beta1
 
 import (
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1"
+	v1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
@@ -339,6 +339,11 @@ func (in *BGPAdvertisementSpec) DeepCopyInto(out *BGPAdvertisementSpec) {
 		in, out := &in.Peers, &out.Peers
 		*out = make([]string, len(*in))
 		copy(*out, *in)
+	}
+	if in.FollowPods != nil {
+		in, out := &in.FollowPods, &out.FollowPods
+		*out = new(bool)
+		**out = **in
 	}
 	if in.AggregationLength != nil {
 		in, out := &in.AggregationLength, &out.AggregationLength
@@ -1035,6 +1040,11 @@ func (in *L2AdvertisementSpec) DeepCopyInto(out *L2AdvertisementSpec) {
 		for i := range *in {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
+	}
+	if in.FollowPods != nil {
+		in, out := &in.FollowPods, &out.FollowPods
+		*out = new(bool)
+		**out = **in
 	}
 }
 

@@ -135,12 +135,18 @@ spec:
                 default: EntryNode
                 description: |-
                   distribution controls which nodes serve the connections to the addresses. EntryNode: the node that the router chooses
-                  serves them. AllNodes: each node serves a share, whatever the router chooses, and connections survive when the
-                  router chooses another node. This requires the steering container of the speakers.
+                  serves them. AllNodes: each node serves a share, whatever the router chooses, or with followPods each one that
+                  has endpoints. This requires the steering container of the speakers.
                 enum:
                 - EntryNode
                 - AllNodes
                 type: string
+              followPods:
+                default: true
+                description: |-
+                  followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP with
+                  distribution AllNodes. Its connections then depend on fewer nodes. It changes no route.
+                type: boolean
               ipAddressPoolSelectors:
                 description: ipAddressPoolSelectors select pools by their labels.
                   At least one selector must match.

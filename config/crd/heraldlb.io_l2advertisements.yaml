@@ -65,12 +65,18 @@ spec:
                 default: EntryNode
                 description: |-
                   distribution controls which nodes serve the connections to the addresses. EntryNode: the owner of an address serves
-                  all of them. AllNodes: each node serves a share, and connections survive when the address moves. This requires the
-                  steering container of the speakers.
+                  all of them. AllNodes: each node serves a share, or with followPods each one that has endpoints. This requires
+                  the steering container of the speakers.
                 enum:
                 - EntryNode
                 - AllNodes
                 type: string
+              followPods:
+                default: true
+                description: |-
+                  followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster: as the owner,
+                  and for TCP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
+                type: boolean
               interfaces:
                 description: |-
                   interfaces lists the interfaces on which to announce the addresses, even if their subnets do not contain them. An
@@ -284,9 +290,9 @@ spec:
               rebalance:
                 default: Never
                 description: |-
-                  rebalance controls when an address moves from a working owner to a preferred node. Never: the address stays as
-                  long as its owner can serve it, because a move without steering breaks connections. OnPreference: the address moves
-                  as soon as preferredNodeSelectors prefer another node.
+                  rebalance controls when an address moves from a working owner to a preferred node. Never: the preference only
+                  chooses new owners. OnPreference: the address moves as soon as preferredNodeSelectors prefer another node. Without
+                  steering, that breaks its connections.
                 enum:
                 - Never
                 - OnPreference

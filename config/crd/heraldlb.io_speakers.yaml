@@ -161,8 +161,8 @@ spec:
               connections:
                 description: |-
                   connections is the number of open TCP connections to Service addresses that the node still serves while it
-                  is draining. At 0, the node can be stopped without breaking one. Reported only with steering, because otherwise
-                  connections break when addresses move.
+                  is draining or cordoned. At 0, the node can be stopped without breaking one. Reported only with steering, because
+                  otherwise connections break when addresses move.
                 format: int32
                 type: integer
               draining:

@@ -12,6 +12,7 @@ spec:
   - matchLabels: {announce: bgp}
   peers: [rack-router]
   distribution: AllNodes
+  followPods: true
   returnPath: Symmetric
   aggregationLength: 24
   aggregationLengthV6: 64

@@ -19,4 +19,5 @@ spec:
   - matchLabels: {announce: l2}
   rebalance: OnPreference
   distribution: AllNodes
+  followPods: true
   returnPath: Symmetric

@@ -9,6 +9,7 @@ import (
 
 	"go4.org/netipx"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
 
 	"heraldlb.io/herald/api/v1beta1"
 )
@@ -93,6 +94,7 @@ func (b *builder) bgpAdvertisement(a *v1beta1.BGPAdvertisement, rank int) {
 	v.within("spec.asPathPrepend", int64(a.Spec.ASPathPrepend), 0, 32)
 	v.checkNames("spec.peers", a.Spec.Peers, validation.DNS1123SubdomainMaxLength, everyPeer)
 	out.Communities = b.communities(v, a.Spec.Communities)
+	out.IgnoresPods = !ptr.Deref(a.Spec.FollowPods, true)
 	out.Pools = b.pools(v, a.Spec.IPAddressPools, a.Spec.IPAddressPoolSelectors)
 	if v.refused {
 		return

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
 
 	"heraldlb.io/herald/api/v1beta1"
 )
@@ -105,6 +106,7 @@ func (b *builder) l2Advertisement(a *v1beta1.L2Advertisement) {
 	if out.Rebalance != v1beta1.RebalanceNever && out.Rebalance != v1beta1.RebalanceOnPreference {
 		v.refuse("spec.rebalance", ReasonInvalidValue, "%q: must be Never or OnPreference", a.Spec.Rebalance)
 	}
+	out.IgnoresPods = !ptr.Deref(a.Spec.FollowPods, true)
 	out.Pools = b.pools(v, a.Spec.IPAddressPools, a.Spec.IPAddressPoolSelectors)
 	if !v.refused {
 		b.config.L2Advertisements = append(b.config.L2Advertisements, out)

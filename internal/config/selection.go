@@ -19,6 +19,9 @@ type Selection struct {
 	// AllNodes means that each node serves a share of the connections.
 	AllNodes bool
 
+	// IgnoresPods means that followPods is false.
+	IgnoresPods bool
+
 	// Routed means that answers follow the routes of the node, and not the way by which the requests came.
 	Routed bool
 
