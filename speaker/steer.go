@@ -175,8 +175,8 @@ func (k *kernel) Unanswered(t steering.Table) error {
 	return privilege.With(privilege.NetAdmin, func() error { return k.unanswered.Forget(t) })
 }
 
-func (k *kernel) Connections(t steering.Table) (int, error) {
-	return asAdmin(func() (int, error) { return conntrack.Connections(t) })
+func (k *kernel) Load(t steering.Table) (steering.Load, error) {
+	return asAdmin(func() (steering.Load, error) { return conntrack.Load(t) })
 }
 
 func (k *kernel) Lingering(t steering.Table) (network.AddressFilter, error) {

@@ -43,6 +43,14 @@ const (
 	Shutdown
 )
 
+// Load is what a node serves at the addresses of Services.
+type Load struct {
+	// Connections is the number of TCP connections that would break with the node.
+	Connections int `json:"connections,omitempty"`
+	// Flows has the pods with lasting UDP flows, by the address of their Service.
+	Flows map[netip.Addr][]netip.Addr `json:"flows,omitempty"`
+}
+
 // Status is what a speaker knows of its steering container.
 type Status struct {
 	Phase Phase
@@ -59,9 +67,9 @@ type Status struct {
 	// Flushed means that the kernel has lost the rules of kube-proxy, so that traffic for Services reaches no pod.
 	Flushed bool
 
-	// Connections is the number of connections that this node serves, if they are Counted.
-	Connections int
-	Counted     bool
+	// Load is what this node serves, if it is Counted.
+	Load
+	Counted bool
 	// Lingering are the addresses to which this node has connections although it serves no new ones. It has an address from
 	// the moment that the kernel stops serving it.
 	Lingering network.AddressFilter

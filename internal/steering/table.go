@@ -10,7 +10,7 @@ import (
 	"heraldlb.io/herald/internal/network"
 )
 
-// Table is what a node needs for steering. Nodes, Sets and Addresses are the same on all nodes.
+// Table is what a node needs for steering. Nodes is the same on all nodes, and so are the Sets for distribution AllNodes.
 type Table struct {
 	Self string
 	// Nodes are all nodes of the cluster, sorted.
@@ -57,8 +57,19 @@ const EntryNode = ""
 // Set contains the nodes that serve the same addresses.
 type Set struct {
 	Nodes []Node
+	// TCP are the nodes that serve new TCP connections instead; nil if these are Nodes. They can change often, because connections
+	// stay on their node. UDP flows would move.
+	TCP []Node `json:",omitempty"`
 	// ByClient: one node serves all connections of a client, as session affinity requires.
 	ByClient bool
+}
+
+// ForTCP returns the nodes that serve new TCP connections.
+func (s Set) ForTCP() []Node {
+	if s.TCP == nil {
+		return s.Nodes
+	}
+	return s.TCP
 }
 
 // Name returns a name that depends only on the content of the set.

@@ -16,7 +16,7 @@ const renewInterval = 5 * time.Second
 // request is a speaker's message. Without a Table, it renews the rules of the last one.
 type request struct {
 	Table *steering.Table `json:"table,omitempty"`
-	// Count requests the number of connections that this node serves.
+	// Count requests the Load.
 	Count bool `json:"count,omitempty"`
 	// Ending says why the speaker is about to end.
 	Ending steering.Ending `json:"ending,omitempty"`
@@ -25,15 +25,15 @@ type request struct {
 }
 
 type response struct {
+	steering.Load
 	// News means that this is no answer: the speaker is to ask again, because the Verdict or NotAsked has changed.
 	News bool `json:"news,omitempty"`
 	// Fault is why the kernel does not follow the Table.
-	Fault       steering.Fault   `json:"fault,omitzero"`
-	Verdict     steering.Verdict `json:"verdict,omitzero"`
-	NotAsked    steering.Fault   `json:"notAsked,omitzero"`
-	Packets     steering.Packets `json:"packets"`
-	Connections int              `json:"connections,omitempty"`
-	PortUse     steering.PortUse `json:"portUse"`
+	Fault    steering.Fault   `json:"fault,omitzero"`
+	Verdict  steering.Verdict `json:"verdict,omitzero"`
+	NotAsked steering.Fault   `json:"notAsked,omitzero"`
+	Packets  steering.Packets `json:"packets"`
+	PortUse  steering.PortUse `json:"portUse"`
 	// Lingering is the last result of Kernel.Lingering. While Unread is set, it also has the addresses that this node has
 	// stopped serving since then.
 	Lingering network.AddressFilter `json:"lingering,omitzero"`
@@ -65,8 +65,8 @@ type Kernel interface {
 	Packets() (steering.Packets, error)
 	// PortUse returns how connections of pods to the outside use source ports. It may take long, and runs at the same time as other methods.
 	PortUse(steering.Table) (steering.PortUse, error)
-	// Connections returns the number of connections to the addresses that this node serves.
-	Connections(steering.Table) (int, error)
+	// Load returns what this node serves at the addresses.
+	Load(steering.Table) (steering.Load, error)
 	// Lingering returns the addresses to which this node has connections although it serves no new ones. Like PortUse, it may take long.
 	Lingering(steering.Table) (network.AddressFilter, error)
 	// Flushed reports whether the kernel has lost the rules that forward Services' traffic to pods.

@@ -96,7 +96,9 @@ func (k *kernel) Packets() (steering.Packets, error) {
 	return steering.Packets{Steered: map[string]uint64{"n2": 7}}, nil
 }
 
-func (k *kernel) Connections(steering.Table) (int, error) { return 5, nil }
+func (k *kernel) Load(steering.Table) (steering.Load, error) {
+	return steering.Load{Connections: 5}, nil
+}
 
 // Lingering has connections to all addresses until they end.
 func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {

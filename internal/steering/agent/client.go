@@ -77,12 +77,12 @@ func (c *Client) Steer(t steering.Table) {
 	})
 }
 
-// Count sets whether the connections that this node serves are counted every few seconds.
+// Count sets whether the connections that this node serves are counted every few seconds. A change discards the last count.
 func (c *Client) Count(connections bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.counts != connections {
-		c.counts = connections
+		c.counts, c.answered.Counted, c.status.Counted = connections, false, false
 		idle.Notify(c.wake)
 	}
 }
@@ -278,7 +278,7 @@ func (c *Client) record(r request, answer response, sent *steering.Table) {
 		c.owed, c.followed = time.Time{}, sent
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
-		s.Flushed, s.Lingering, s.Connections, s.Counted = answer.Flushed, answer.Lingering, answer.Connections, r.Count
+		s.Flushed, s.Lingering, s.Load, s.Counted = answer.Flushed, answer.Lingering, answer.Load, r.Count
 		s.NotAsked = answer.NotAsked
 		if r.Table != nil {
 			s.Exits = r.Table.Egress.Pods

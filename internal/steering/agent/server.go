@@ -112,10 +112,10 @@ type server struct {
 	speakers    map[chan struct{}]bool // each receives a value when the verdict has changed
 	ending      steering.Ending        // of the last request
 
-	packets     steering.Packets // as last read, like connections
-	connections int
-	counters    reading // of packets
-	count       reading // of connections
+	packets  steering.Packets // as last read, like connections
+	load     steering.Load
+	counters reading // of packets
+	count    reading // of connections
 }
 
 func newServer(kernel Kernel, logger log.Logger) *server {
@@ -274,10 +274,10 @@ func (s *server) apply(r request) (answer response, err error) {
 		s.count = reading{}
 	} else if err == nil {
 		err = s.count.read(connectionsPause, func() (err error) {
-			s.connections, err = s.kernel.Connections(s.table)
+			s.load, err = s.kernel.Load(s.table)
 			return err
 		})
-		answer.Connections = s.connections
+		answer.Load = s.load
 	}
 	return answer, err
 }

@@ -27,15 +27,18 @@ const (
 	unacknowledged = 0x10
 )
 
-// Connections returns the number of TCP connections to the addresses that would break with this node. Connections that it only
-// forwards are not in the kernel's table.
-func Connections(t steering.Table) (n int, err error) {
-	err = entries(false, func(e entry, _ []byte) {
-		if e.isTCPTo(t) && e.isAwaited() {
-			n++
+// Load returns what this node serves at the addresses. Connections that it only forwards are not in the kernel's table.
+func Load(t steering.Table) (steering.Load, error) {
+	load := steering.Load{Flows: map[netip.Addr][]netip.Addr{}}
+	err := entries(false, func(e entry, _ []byte) {
+		switch addr, pod := e.to.Addr(), e.server.Addr(); {
+		case e.isTCPTo(t) && e.isAwaited():
+			load.Connections++
+		case e.isLastingFlowTo(t) && !slices.Contains(load.Flows[addr], pod):
+			load.Flows[addr] = append(load.Flows[addr], pod)
 		}
 	})
-	return n, err
+	return load, err
 }
 
 // Connection is a TCP connection that this node serves.
@@ -100,6 +103,13 @@ func (e entry) isAwaited() bool {
 func (e entry) isTCPTo(t steering.Table) bool {
 	_, ours := t.Addresses[e.to.Addr()]
 	return ours && e.protocol == unix.IPPROTO_TCP
+}
+
+// isLastingFlowTo reports whether a UDP flow is more than a request and its answer. The kernel calls it assured if it has had
+// an answer, and a further packet after two seconds. Before Linux 5.16, any further packet is enough.
+func (e entry) isLastingFlowTo(t steering.Table) bool {
+	_, ours := t.Addresses[e.to.Addr()]
+	return ours && e.protocol == unix.IPPROTO_UDP && e.assured
 }
 
 // Unanswered finds connections whose first packet has had no answer for a while. It is not safe for concurrent use.

@@ -38,14 +38,14 @@ func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
 	c.in("n1", func() error {
 		var unanswered conntrack.Unanswered
 		for _, want := range []int{1, 1, 0} {
-			open, err := conntrack.Connections(table)
+			open, err := conntrack.Load(table)
 			if err != nil {
 				return err
 			}
 			all, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
 			waiting := slices.DeleteFunc(all, func(f *netlink.ConntrackFlow) bool { return f.Forward.DstPort != 81 })
-			if open != 6 || len(waiting) != want {
-				t.Errorf("%d connections are open and %v wait, want 6 and %d", open, waiting, want)
+			if open.Connections != 6 || len(waiting) != want {
+				t.Errorf("%d connections are open and %v wait, want 6 and %d", open.Connections, waiting, want)
 			}
 			if err := errors.Join(err, unanswered.Forget(table)); err != nil {
 				return err
@@ -85,8 +85,8 @@ func TestConnectionThatTheServerHasClosedCountsUntilTheClientKnows(t *testing.T)
 	_, server := c.bothEnds()
 	counts := func() (does bool) {
 		c.in("n1", func() error {
-			n, err := conntrack.Connections(c.table("n1"))
-			does = n > 0
+			load, err := conntrack.Load(c.table("n1"))
+			does = load.Connections > 0
 			return err
 		})
 		return does
@@ -114,9 +114,9 @@ func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.in("n1", func() error {
-			open, err := conntrack.Connections(c.table("n1"))
-			if open != step.want {
-				t.Errorf("%s has closed its direction, and %d connections are open, want %d", step.closes.LocalAddr(), open, step.want)
+			open, err := conntrack.Load(c.table("n1"))
+			if open.Connections != step.want {
+				t.Errorf("%s has closed its direction, and %d connections are open, want %d", step.closes.LocalAddr(), open.Connections, step.want)
 			}
 			return err
 		})
@@ -129,4 +129,47 @@ func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
 		}
 		return errors.Join(err, failed)
 	})
+}
+
+func TestUDPStaysOnItsNodeAndCountsOnceItLasts(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.set = steering.Set{Nodes: []steering.Node{{Name: "n2"}}, TCP: []steering.Node{{Name: "n3", Weight: 1}}}
+	c.setName = c.set.Name()
+	c.in("n1", func() error { return c.drivers["n1"].Apply(c.table("n1")) })
+	if got := spread(c.connect(4)); got["n3"] != 4 {
+		t.Errorf("TCP connections are served by %v, want n3", got)
+	}
+	pod := c.hosts.Host("n2").IPv4
+	c.nft("n2", fmt.Sprintf("add rule ip pods prerouting ip daddr %s udp dport 81 dnat to %s:8081", vips[0], pod))
+	var server net.PacketConn
+	c.in("n2", func() (err error) {
+		server, err = net.ListenPacket("udp4", ":8081")
+		return err
+	})
+	defer server.Close()
+	client, err := c.hosts.Dialer(lab.Client)(t.Context(), "udp", netip.AddrPortFrom(vips[0], 81).String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	countsAfterAnExchange := func() (counts bool) {
+		server.SetDeadline(time.Now().Add(3 * time.Second))
+		client.Write([]byte("?"))
+		_, from, err := server.ReadFrom(make([]byte, 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		server.WriteTo([]byte("!"), from)
+		c.in("n2", func() error {
+			load, err := conntrack.Load(c.table("n2"))
+			counts = slices.Equal(load.Flows[vips[0]], []netip.Addr{pod})
+			return err
+		})
+		return counts
+	}
+	if countsAfterAnExchange() {
+		t.Error("a request and its answer count as a lasting flow")
+	}
+	wait.For(t, "the flow counts", countsAfterAnExchange)
 }

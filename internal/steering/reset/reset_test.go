@@ -216,7 +216,8 @@ func TestConnectionsEndOnlyWhenTheirPodIsGone(t *testing.T) {
 		table := s.table(steering.Pods{Serving: step.serving})
 		s.in(node, func() error {
 			done, again, err := Orphans(table)
-			left, notCounted := conntrack.Connections(table)
+			load, notCounted := conntrack.Load(table)
+			left := load.Connections
 			if left != step.left || done.Sent != len(conns)-left || again != step.again {
 				t.Errorf("%s: %d connections are left, the resets are %+v, and more may follow: %t", step.story, left, done, again)
 			}

@@ -200,30 +200,29 @@ func (n node) distributed(yield func(netip.Addr) bool) {
 // distribute returns the rules that distribute packets to the nodes of a set, by bucket.
 func (s steer) distribute(l steering.Link, v version, name string) (rules []Rule) {
 	set := s.node.Sets[name]
-	buckets := s.set(Set{Name: identifier("buckets", name, l.Interface), Key: Concat{Numbers}, Data: Verdicts}, func() []Element {
-		return s.buckets(l, set)
-	})
-	byHashOf := func(fields ...*Field) VerdictMap {
-		return VerdictMap{Key: Hash{Of: fields, Modulus: steering.BucketsOf(set.Nodes), Seed: hashSeed}, Map: buckets}
+	byHash := func(nodes []steering.Node, of ...*Field) VerdictMap {
+		id := identifier("buckets", steering.Set{Nodes: nodes}.Name(), l.Interface) // many sets have the same nodes for UDP
+		buckets := s.set(Set{Name: id, Key: Concat{Numbers}, Data: Verdicts}, func() []Element { return s.buckets(l, nodes) })
+		return VerdictMap{Key: Hash{Of: of, Modulus: steering.BucketsOf(nodes), Seed: hashSeed}, Map: buckets}
 	}
 	if !set.ByClient {
-		rules = append(rules, NewRule(v.unfragmented(), byHashOf(v.source, TCPSourcePort)))
+		rules = append(rules, NewRule(v.unfragmented(), byHash(set.ForTCP(), v.source, TCPSourcePort)))
 	}
 	// Whether a UDP flow is new cannot be determined, so its bucket must not depend on the port. Fragments have no port. The entry
 	// node answers pings itself, and searches for the connection of an ICMP error.
-	return append(rules, NewRule(IsNot(Transport, v.icmp), byHashOf(v.source)))
+	return append(rules, NewRule(IsNot(Transport, v.icmp), byHash(set.Nodes, v.source)))
 }
 
 // buckets returns the verdict for each bucket. This node serves in place of those that are not on the link.
-func (s steer) buckets(l steering.Link, set steering.Set) []Element {
-	verdicts := make([]fmt.Stringer, len(set.Nodes))
-	for i, n := range set.Nodes {
+func (s steer) buckets(l steering.Link, nodes []steering.Node) []Element {
+	verdicts := make([]fmt.Stringer, len(nodes))
+	for i, n := range nodes {
 		verdicts[i] = Accept
 		if at := slices.IndexFunc(s.paths, func(p path) bool { return p.Node == n.Name && p.link.Interface == l.Interface }); at >= 0 {
 			verdicts[i] = s.send(s.paths[at])
 		}
 	}
-	serving := steering.Serving(set.Nodes)
+	serving := steering.Serving(nodes)
 	out := make([]Element, len(serving))
 	for bucket, i := range serving {
 		out[bucket] = Element{Key: numbers[bucket], Data: verdicts[i]}
