@@ -8,10 +8,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"heraldlb.io/herald/e2etest/lab"
 )
 
-// Addresses leave a node before its speaker stops, and when the node is marked for a drain. They do not return by
-// themselves. A cordoned node keeps its addresses and gets no new ones.
+// Addresses leave a node when it is cordoned, before its speaker stops there, and when it is marked for a drain. They do not
+// return by themselves.
 func TestDrainMovesAddresses(t *testing.T) {
 	belongsTo(t, containersPart)
 	addrs := serviceOn(t, "drained", 63, "n1")
@@ -21,6 +23,10 @@ func TestDrainMovesAddresses(t *testing.T) {
 	annotate(t, waitForAddresses(t, "drained"), "heraldlb.io/allow-shared-ip", "drain")
 	createService(t, second)
 	checkAddresses(t, second, addrs[0].String())
+	// Session affinity keeps these addresses on a cordoned node until its speaker stops.
+	if _, err := cluster.Kubectl(t.Context(), "patch", "service", "drained", "-p", `{"spec":{"sessionAffinity":"ClientIP"}}`); err != nil {
+		t.Fatal(err)
+	}
 	created := 0
 	// ownerOfNewService creates a Service whose addresses prefer n1, and returns their owner. It shows that all speakers have
 	// received earlier changes of the node.
@@ -39,9 +45,17 @@ func TestDrainMovesAddresses(t *testing.T) {
 	t.Cleanup(func() { patchNode(t, "n1", `{"spec":{"unschedulable":null}}`) })
 
 	var at []string
-	t.Run("a cordoned node keeps its addresses and gets no new ones", func(t *testing.T) {
-		tr := startTraffic(t, addrs, 5)
+	t.Run("a cordoned node hands over what can move without harm, and gets no new addresses", func(t *testing.T) {
+		free := serviceOn(t, "cordoned", 59, "n1")
+		tr, moving := startTraffic(t, addrs, 5), startTraffic(t, free, 5)
 		patchNode(t, "n1", `{"spec":{"unschedulable":true}}`)
+		if steers := options.Network != lab.Cilium; steers {
+			moving.waitForMove(t, "n1")
+			moving.waitForConnections(t, 20)
+			checkMoveEvents(t, "cordoned", free, "n1", checkMoved(t, moving.stopAndCheck(t), "n1"), "Cordoned")
+		} else {
+			checkStayed(t, moving.stopAndCheck(t), "n1")
+		}
 		if node := ownerOfNewService(t); node == "n1" {
 			t.Errorf("n1 is cordoned and announces new addresses")
 		}

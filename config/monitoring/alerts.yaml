@@ -142,7 +142,7 @@ spec:
         description: The speaker of node {{ $labels.instance }} has dropped {{ $labels.protocol }} packets for ten minutes, because it is too slow.
     - alert: HeraldAddressesMoveOften
       expr: |
-        sum by (namespace, reason) (increase(herald_layer2_takeovers_total{reason!="Unclaimed"}[15m]))
+        sum by (namespace, reason) (increase(herald_layer2_takeovers_total{reason!~"Unclaimed|PodElsewhere|Cordoned"}[15m]))
           > on (namespace) group_left () 3 * max_over_time(sum by (namespace) (herald_layer2_announced_addresses)[15m:1m])
       labels: {severity: warning}
       annotations:

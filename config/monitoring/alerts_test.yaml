@@ -246,6 +246,7 @@ tests:
   - {series: 'herald_layer2_announced_addresses{job="herald-speaker",namespace="herald-system",instance="n1"}', values: '4x80'}
   - {series: 'herald_layer2_announced_addresses{job="herald-speaker",namespace="herald-system",instance="n2"}', values: '0x80'}
   - {series: 'herald_layer2_takeovers_total{job="herald-speaker",namespace="herald-system",instance="n1",reason="Unclaimed"}', values: '0x2 500x78'}
+  - {series: 'herald_layer2_takeovers_total{job="herald-speaker",namespace="herald-system",instance="n1",reason="PodElsewhere"}', values: '0+2x80'}
   - {series: 'herald_layer2_takeovers_total{job="herald-speaker",namespace="herald-system",instance="n1",reason="NotAlive"}', values: '0x5 4x75'}
   - {series: 'herald_layer2_takeovers_total{job="herald-speaker",namespace="herald-system",instance="n1",reason="ServicePathDown"}', values: '0x30 0+2x50'}
   alert_rule_test:

@@ -30,7 +30,7 @@ metadata: {name: lan}
 spec: {ipAddressPools: [lan]%s}
 `
 	newPool          = `addresses: [192.0.2.100, 192.0.2.101, "::1:0/120"], prefixWithin: "2001:db8::/32", egress: {policy: None}`
-	newAdvertisement = `, returnPath: Routed, distribution: EntryNode`
+	newAdvertisement = `, returnPath: Routed, followPods: false, distribution: EntryNode`
 	rewrittenPool    = `addresses: [192.0.2.100/32, 192.0.2.101/32, "2001:db8:1::1:0/120"]`
 )
 

@@ -178,7 +178,7 @@ func (s *State) fact(name string, e *Electorate) *Fact {
 		return nil
 	}
 	f := &Fact{Candidate: s.candidate(name, e.addr, e.allNodes)}
-	f.Candidate.Endpoint, f.Candidate.Steers = true, e.allNodes && s.Members[name].Health.Steers
+	f.Candidate.Endpoint, f.Candidate.Steers = true, s.Members[name].Health.Steers
 	if known {
 		f.Scope, f.Candidate.Weight, f.Candidate.Selected = scope(e.Advertisements, n)
 	}

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/service"
@@ -26,6 +27,7 @@ type Service struct {
 	Labels     labels.Set // advertisements select the Service by them
 	IPv4, IPv6 Backends   // kube-proxy forwards each family to endpoints of the same family
 	Affinity   bool       // all connections of a client go to one endpoint
+	SameNode   bool       // trafficDistribution is PreferSameNode: a node with endpoints uses no others
 	Ports      []int32
 	Serving    []netip.Addr // the endpoints that kube-proxy can use, sorted
 
@@ -49,6 +51,12 @@ type Backends struct {
 	Anywhere    bool                // all nodes can serve it alike
 	Nodes       map[string]int      // the number of endpoints by node, if externalTrafficPolicy is Local
 	Terminating map[string]struct{} // nodes whose endpoints are all terminating
+
+	// With externalTrafficPolicy Cluster, Used has the node of each endpoint that kube-proxy uses: the ready ones, or else those that
+	// terminate. Unready has the node of each endpoint that may become ready. Both are sorted.
+	Used, Unready []string
+	// Identity changes when an endpoint is added or removed, but not with its conditions. It is 0 without endpoints.
+	Identity uint64
 }
 
 // Of returns the nodes that can serve the traffic to an address.
@@ -66,6 +74,7 @@ func ServiceOf(svc *corev1.Service, observes bool) Service {
 	out := Service{
 		UID: svc.UID, CreationTimestamp: svc.CreationTimestamp.Time, Held: service.GivenTo(svc), Labels: svc.Labels,
 		Affinity: svc.Spec.SessionAffinity == corev1.ServiceAffinityClientIP,
+		SameNode: ptr.Deref(svc.Spec.TrafficDistribution, "") == corev1.ServiceTrafficDistributionPreferSameNode,
 		local:    svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
 		selector: len(svc.Spec.Selector) > 0,
 	}
@@ -139,12 +148,13 @@ func (b Backends) endsOn(node string) bool {
 func (s Service) equal(o Service) bool {
 	return s.UID == o.UID && s.Affinity == o.Affinity && s.Egress == o.Egress && maps.Equal(s.Pods, o.Pods) && maps.Equal(s.Servers, o.Servers) && slices.Equal(s.Ports, o.Ports) &&
 		slices.Equal(s.TCPPorts, o.TCPPorts) && slices.Equal(s.Clients, o.Clients) && s.Unreached == o.Unreached &&
-		slices.Equal(s.Serving, o.Serving) &&
+		slices.Equal(s.Serving, o.Serving) && s.SameNode == o.SameNode && maps.Equal(s.udp, o.udp) &&
 		slices.Equal(s.Held, o.Held) && s.IPv4.equal(o.IPv4) && s.IPv6.equal(o.IPv6) && maps.Equal(s.Labels, o.Labels)
 }
 
 func (b Backends) equal(o Backends) bool {
-	return b.Anywhere == o.Anywhere && maps.Equal(b.Nodes, o.Nodes) && maps.Equal(b.Terminating, o.Terminating)
+	return b.Anywhere == o.Anywhere && maps.Equal(b.Nodes, o.Nodes) && maps.Equal(b.Terminating, o.Terminating) &&
+		slices.Equal(b.Used, o.Used) && slices.Equal(b.Unready, o.Unready) && b.Identity == o.Identity
 }
 
 // addrs returns the addresses, each once.
@@ -156,149 +166,4 @@ func (s Service) addrs() []netip.Addr {
 		}
 	}
 	return out
-}
-
-// Endpoints has what Herald reads from an EndpointSlice.
-type Endpoints struct {
-	Service types.NamespacedName
-	Family  discoveryv1.AddressType
-	All     []Endpoint
-	Serving []netip.Addr      // of those that are Ready or Terminating
-	UDP     map[string]uint16 // the target ports, by the names of the Service's ports, if there are pods on the speaker's own node
-}
-
-type Endpoint struct {
-	Node        string // "" if it is outside of the cluster, such as a virtual machine
-	Ready       bool
-	Terminating bool         // it still serves: kube-proxy uses it if no endpoint of its node is ready (KEP-1669)
-	Pod         []netip.Addr // its addresses, if it is a pod on the speaker's own node
-}
-
-// byController is the value of the label discoveryv1.LabelManagedBy on EndpointSlices for the pods that a Service selects. Kubernetes' controller
-// corrects all slices with it. Users can write others, with any address (CVE-2021-25740).
-const byController = "endpointslice-controller.k8s.io"
-
-// EndpointsOf returns the Endpoints of an API object for the speaker of the node self. Conditions that are not set count as true.
-func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
-	out := Endpoints{Service: types.NamespacedName{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}, Family: s.AddressType}
-	for _, e := range s.Endpoints {
-		is := Endpoint{Ready: e.Conditions.Ready == nil || *e.Conditions.Ready}
-		is.Terminating = !is.Ready && e.Conditions.Terminating != nil && *e.Conditions.Terminating && (e.Conditions.Serving == nil || *e.Conditions.Serving)
-		if e.NodeName != nil {
-			is.Node = *e.NodeName
-		}
-		if is.Node != "" && is.Node == self && s.Labels[discoveryv1.LabelManagedBy] == byController {
-			for _, text := range e.Addresses {
-				if addr, err := netip.ParseAddr(text); err == nil {
-					is.Pod = append(is.Pod, addr)
-				}
-			}
-		}
-		if (is.Ready || is.Terminating) && len(e.Addresses) > 0 {
-			if addr, err := netip.ParseAddr(e.Addresses[0]); err == nil { // kube-proxy uses only the first one
-				out.Serving = append(out.Serving, addr)
-			}
-		}
-		out.All = append(out.All, is)
-	}
-	if slices.ContainsFunc(out.All, func(e Endpoint) bool { return len(e.Pod) > 0 }) {
-		out.UDP = udpPorts(s.Ports)
-	}
-	return out
-}
-
-// EndpointsByService returns the Endpoints of API objects for a program that is not a speaker.
-func EndpointsByService(all []discoveryv1.EndpointSlice) map[types.NamespacedName][]Endpoints {
-	out := map[types.NamespacedName][]Endpoints{}
-	for i := range all {
-		e := EndpointsOf(&all[i], "")
-		out[e.Service] = append(out[e.Service], e)
-	}
-	return out
-}
-
-func udpPorts(ports []discoveryv1.EndpointPort) map[string]uint16 {
-	out := map[string]uint16{}
-	for _, p := range ports {
-		if p.Protocol != nil && *p.Protocol == corev1.ProtocolUDP && p.Port != nil && p.Name != nil {
-			out[*p.Name] = uint16(*p.Port)
-		}
-	}
-	return out
-}
-
-func servingIn(all []Endpoints) (out []netip.Addr) {
-	for _, s := range all {
-		out = append(out, s.Serving...)
-	}
-	slices.SortFunc(out, netip.Addr.Compare)
-	return out
-}
-
-// podsIn returns the pods on the speaker's own node, whether or not they are ready.
-func podsIn(slices []Endpoints) map[netip.Addr]string {
-	var out map[netip.Addr]string
-	for _, s := range slices {
-		for _, e := range s.All {
-			for _, addr := range e.Pod {
-				if out == nil {
-					out = map[netip.Addr]string{}
-				}
-				out[addr] = e.Node
-			}
-		}
-	}
-	return out
-}
-
-// serversIn returns the sockets at which the pods on the speaker's own node receive packets for UDP ports of a Service, by name, with these ports.
-func serversIn(slices []Endpoints, ports map[string]uint16) map[netip.AddrPort]uint16 {
-	var out map[netip.AddrPort]uint16
-	for _, s := range slices {
-		for name, target := range s.UDP {
-			port, known := ports[name]
-			for _, e := range s.All {
-				for _, addr := range e.Pod {
-					at := netip.AddrPortFrom(addr, target)
-					if other, has := out[at]; !known || has && other < port {
-						continue
-					}
-					if out == nil {
-						out = map[netip.AddrPort]uint16{}
-					}
-					out[at] = port
-				}
-			}
-		}
-	}
-	return out
-}
-
-// backendsIn returns the nodes with endpoints of a family that kube-proxy uses.
-func backendsIn(slices []Endpoints, family discoveryv1.AddressType, local bool) Backends {
-	nodes, terminating, ready := map[string]int{}, map[string]struct{}{}, map[string]struct{}{}
-	outside := false
-	for _, s := range slices {
-		for _, e := range s.All {
-			switch {
-			case s.Family != family || !e.Ready && !e.Terminating:
-				continue
-			case e.Node == "":
-				outside = true
-				continue
-			case e.Ready:
-				ready[e.Node] = struct{}{}
-			}
-			nodes[e.Node]++
-		}
-	}
-	if !local || len(nodes) == 0 {
-		return Backends{Anywhere: outside || len(nodes) > 0} // endpoints outside of the cluster prefer no node
-	}
-	for node := range nodes {
-		if _, ok := ready[node]; !ok {
-			terminating[node] = struct{}{}
-		}
-	}
-	return Backends{Nodes: nodes, Terminating: terminating}
 }

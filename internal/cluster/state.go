@@ -216,16 +216,21 @@ func (s *State) Superseded(key types.NamespacedName, addr netip.Addr) bool {
 	return i >= 0 && !config.PrefixOfHost(held[i].Addr).Contains(addr)
 }
 
-// Siblings returns a name for the addresses that should have other owners than this one: those of the same family in
-// its first Service that has several. It is empty if there are none.
-func (s *State) Siblings(addr netip.Addr) string {
-	sibling := func(h service.Held) bool { return h.Addr != addr && h.Addr.Is4() == addr.Is4() }
+// Siblings returns a name for the addresses that should have other owners than this one, and their number with this one: those of
+// the same family in its first Service that has several. The name is empty if there are none.
+func (s *State) Siblings(addr netip.Addr) (name string, n int) {
 	for _, key := range s.Holders[addr] {
-		if slices.ContainsFunc(s.Services[key].Held, sibling) {
-			return key.String() + " " + string(service.FamilyOf(addr))
+		n = 1
+		for _, h := range s.Services[key].Held {
+			if h.Addr != addr && h.Addr.Is4() == addr.Is4() {
+				n++
+			}
+		}
+		if n > 1 {
+			return key.String() + " " + string(service.FamilyOf(addr)), n
 		}
 	}
-	return ""
+	return "", 1
 }
 
 // selects reports whether an advertisement selects a pool and at least one of these Services. It selects no address outside of all pools, for
@@ -238,6 +243,11 @@ func (s *State) selects(by config.Selection, pool string, services []types.Names
 // AllNodes reports whether an advertisement of the address has distribution AllNodes.
 func (s *State) AllNodes(addr netip.Addr) bool {
 	return s.asks(addr, func(by config.Selection) bool { return by.AllNodes })
+}
+
+// FollowsPods reports whether all advertisements of the address have followPods.
+func (s *State) FollowsPods(addr netip.Addr) bool {
+	return !s.asks(addr, func(by config.Selection) bool { return by.IgnoresPods })
 }
 
 // Routed reports whether an advertisement of the address has returnPath Routed.

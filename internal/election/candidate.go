@@ -49,8 +49,7 @@ type Candidate struct {
 	// Cordoned: the node is unschedulable.
 	Cordoned bool
 
-	// Steers: all nodes serve connections to the address, and this one takes part (see package steering). Then no connection breaks when
-	// the address moves to the node or away from it.
+	// Steers: no TCP connection breaks when the address moves between this node and another one that steers (see package steering).
 	Steers bool
 
 	// Away: the node's speaker is being restarted and may not answer. The node keeps its addresses, because it still forwards traffic and
@@ -87,12 +86,17 @@ const (
 
 	// Reasons why an address moves away from an owner without a fault.
 
-	Requested  Reason = "Requested"  // a user moved it to another node
-	Rebalanced Reason = "Rebalanced" // the owner has more than its share of addresses, and a move breaks no connection
+	Requested    Reason = "Requested"    // a user moved it to another node
+	Rebalanced   Reason = "Rebalanced"   // the owner has more than its share of addresses, and a move breaks no connection
+	PodElsewhere Reason = "PodElsewhere" // the owner has no ready pod behind the address, and another node has one
+	Cordoned     Reason = "Cordoned"     // the owner is cordoned, and another node serves the address as well
 )
 
 // Blames reports whether the reason is a fault of the former owner.
-func (r Reason) Blames() bool { return r != Requested && r != Rebalanced }
+func (r Reason) Blames() bool { return r != Requested && !r.Optional() }
+
+// Optional reports whether the address could stay: its owner serves it, and no user has asked for the move.
+func (r Reason) Optional() bool { return r == Rebalanced || r == PodElsewhere || r == Cordoned }
 
 // Unfit reports whether the reason keeps a node from owning the address at all.
 func (r Reason) Unfit() bool {

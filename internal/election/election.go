@@ -60,10 +60,12 @@ type Result struct {
 	// Why is why the claimant is to be replaced; Fit if it stays.
 	Why Reason
 	// Heirs are the nodes of which one is to claim the address if it needs a new owner, by name: of the fit nodes those with the best
-	// standing, and of these those with the greatest weight.
+	// standing, of these those with the greatest weight, and of these those with pods (see [Field.WithPods]).
 	Heirs []string
-	// Movable: the owner stays, but a move to any heir would break no connection.
+	// Movable: the owner stays, but all heirs steer.
 	Movable bool
+	// Misplaced is why the heirs are better owners of a Movable address: PodElsewhere or Cordoned. Fit if they are not.
+	Misplaced Reason
 }
 
 // Open reports whether an heir should claim the address.
@@ -80,9 +82,10 @@ func Judge(candidates []Candidate, claimant string, rebalance bool) Result {
 // grow with the number of candidates.
 type Field struct {
 	candidates []Candidate // by name
-	best       *Candidate  // one of the heirs; nil if there are none
+	best       *Candidate  // one with the best standing and weight; nil if there are no heirs
 	heirs      []string    // see Result
 	steer      bool        // all heirs do
+	pods       []string    // see WithPods
 }
 
 // NewField returns a Field, which owns the slice from then on.
@@ -115,6 +118,12 @@ func NewField(candidates []Candidate) *Field {
 // Without returns the Field that is left if some nodes die.
 func (f *Field) Without(nodes []string) *Field {
 	return NewField(slices.DeleteFunc(slices.Clone(f.candidates), func(c Candidate) bool { return slices.Contains(nodes, c.Node) }))
+}
+
+// IsAmongBest reports whether a node would be an heir if pods did not matter.
+func (f *Field) IsAmongBest(node string) bool {
+	c := f.Candidate(node)
+	return c != nil && c.mayInherit() && c.compare(f.best) == 0
 }
 
 // Candidate returns the candidate of this name, or nil.
@@ -153,7 +162,7 @@ func (f *Field) Judge(claimant string, rebalance bool) Result {
 	case rebalance && holder.keeping() == f.best.inheriting() && holder.Weight < f.best.Weight:
 		r.Why = LessPreferred
 	default:
-		r.Movable = f.steer
+		r.Movable, r.Misplaced = f.steer, f.misplaced(holder)
 	}
 	return r
 }

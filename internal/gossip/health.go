@@ -82,6 +82,7 @@ const (
 	flagNoReturnPath = 1 << 1
 	flagSawRewrite   = 1 << 2
 	flagFlushed      = 1 << 3
+	flagMisplaced    = 1 << 4 // the addresses follow
 )
 
 const (
@@ -104,6 +105,7 @@ const (
 //   - more flags
 //   - unless it is empty, the filter of the addresses with lingering connections
 //   - further flags
+//   - unless there are none, the number of misplaced addresses, and these in the format of the held ones
 func (m meta) encode(limit int) []byte {
 	version := m.version[:min(len(m.version), maxVersion)]
 	tail := append([]byte{byte(len(version))}, version...)
@@ -124,7 +126,7 @@ func (m meta) encode(limit int) []byte {
 	count, before := len(b)-2, []byte(nil)
 	for n, addr := range m.Held {
 		a := addr.AsSlice()
-		e := appendHeld(b, before, a)
+		e := appendAddress(b, before, a)
 		if len(e) > limit {
 			b[1] |= flagExcerpt
 			break
@@ -160,7 +162,7 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 	if m.Lingering != (network.AddressFilter{}) {
 		all = append(all, m.Lingering[:]...)
 	}
-	all = append(all, m.furtherFlags())
+	all = m.appendMisplaced(append(all, m.furtherFlags()))
 	if len(all) > limit {
 		b[1] |= flagExcerpt
 		return b
@@ -169,9 +171,21 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 	return all
 }
 
-// appendHeld appends an address without the bytes that it shares with the previous one. Most held addresses are from
+func (m meta) appendMisplaced(b []byte) []byte {
+	addrs := m.Misplaced[:min(len(m.Misplaced), network.MaxMisplaced)]
+	if len(addrs) > 0 {
+		b = append(b, byte(len(addrs)))
+	}
+	var before netip.Addr
+	for _, addr := range addrs {
+		b, before = appendAddress(b, before.AsSlice(), addr.AsSlice()), addr
+	}
+	return b
+}
+
+// appendAddress appends an address without the bytes that it shares with the previous one. Most addresses are from
 // the same pool.
-func appendHeld(b, before, a []byte) []byte {
+func appendAddress(b, before, a []byte) []byte {
 	same := 0
 	for len(before) == len(a) && same < len(a)-1 && before[same] == a[same] {
 		same++
@@ -197,7 +211,7 @@ func (m meta) moreFlags() byte {
 
 func (m meta) furtherFlags() byte {
 	return flag(m.Outdated, flagOutdated) | flag(m.NoReturnPath, flagNoReturnPath) |
-		flag(m.SawRewrite, flagSawRewrite) | flag(m.Flushed, flagFlushed)
+		flag(m.SawRewrite, flagSawRewrite) | flag(m.Flushed, flagFlushed) | flag(len(m.Misplaced) > 0, flagMisplaced)
 }
 
 func flag(set bool, bit byte) byte {
@@ -264,7 +278,7 @@ func decode(b []byte) (meta, error) {
 	}
 	if len(r.b) > 0 { // version 3 ends here
 		m.revision = uint32(r.uint(4))
-		m.Held = r.held(int(r.uint(2)))
+		m.Held = r.addresses(int(r.uint(2)))
 	}
 	if flags&flagDetails != 0 && !m.excerpt { // an excerpt has no details
 		for i := range m.Interfaces {
@@ -300,6 +314,10 @@ func decode(b []byte) (meta, error) {
 			flags := r.byte()
 			m.Outdated, m.NoReturnPath = flags&flagOutdated != 0, flags&flagNoReturnPath != 0
 			m.SawRewrite, m.Flushed = flags&flagSawRewrite != 0, flags&flagFlushed != 0
+			if flags&flagMisplaced != 0 {
+				addrs := r.addresses(int(r.byte()))
+				m.Misplaced = addrs[:min(len(addrs), network.MaxMisplaced)]
+			}
 		}
 	}
 	if r.short || len(m.version) > maxVersion {
@@ -334,7 +352,7 @@ func (r *reader) uint(n int) (v uint64) {
 
 func (r *reader) byte() byte { return byte(r.uint(1)) }
 
-func (r *reader) held(n int) (out []netip.Addr) {
+func (r *reader) addresses(n int) (out []netip.Addr) {
 	var a [16]byte
 	for size := 0; n > 0 && !r.short; n-- {
 		same, now := int(r.byte()), 4

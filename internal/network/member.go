@@ -27,6 +27,11 @@ func (m Member) GossipsOn(i Interface) bool {
 	return slices.ContainsFunc(i.Subnets, func(s netip.Prefix) bool { return s.Contains(m.Addr.Addr()) })
 }
 
+// SharesLinkWith reports whether two members have a link on which they can pass packets to each other.
+func (m Member) SharesLinkWith(o Member) bool {
+	return slices.ContainsFunc(m.Health.Interfaces, func(i Interface) bool { return i.SameLink(o.Health.Interfaces) != nil })
+}
+
 // Has reports whether a MAC belongs to the member's node.
 func (m Member) Has(mac MAC) bool {
 	return slices.ContainsFunc(m.Health.Interfaces, func(i Interface) bool { return slices.Contains(i.MACs(), mac) })
@@ -90,6 +95,10 @@ type Health struct {
 	// sorted. A new owner must probe the link before it uses one of them.
 	Held []netip.Addr
 
+	// Misplaced are addresses that the member owns, and that a better owner is to take because that breaks nothing; sorted.
+	// Only the first MaxMisplaced are sent.
+	Misplaced []netip.Addr
+
 	// Reached are nodes through which this member has reached a Service although they report that their service path is down; sorted. A node that has
 	// just started reports that until somebody has reached it.
 	Reached []string
@@ -101,6 +110,9 @@ type Health struct {
 	// those with which its pods call out.
 	Lingering AddressFilter
 }
+
+// MaxMisplaced limits Health.Misplaced, so that a health usually fits into one packet. Further addresses follow when these have moved.
+const MaxMisplaced = 64
 
 // Families is a set of IP families.
 type Families struct{ IPv4, IPv6 bool }
@@ -127,5 +139,6 @@ func (h Health) Equal(o Health) bool {
 		slices.EqualFunc(h.Interfaces, o.Interfaces, Interface.Equal) && slices.Equal(h.Held, o.Held) && slices.Equal(h.Reached, o.Reached) &&
 		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules &&
 		h.SteppedBack == o.SteppedBack && h.Echoes == o.Echoes && h.Impaired == o.Impaired && h.Outdated == o.Outdated &&
-		h.NoReturnPath == o.NoReturnPath && h.SawRewrite == o.SawRewrite && h.Flushed == o.Flushed
+		h.NoReturnPath == o.NoReturnPath && h.SawRewrite == o.SawRewrite && h.Flushed == o.Flushed &&
+		slices.Equal(h.Misplaced, o.Misplaced)
 }

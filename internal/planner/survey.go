@@ -41,10 +41,13 @@ type Outlook struct {
 	Mismatch string             // see owner.Mismatch
 	Routes   []Route            // by node
 
-	// AllNodes is true if an advertisement of the address has distribution AllNodes. Serving are the nodes that serve it together. If there
-	// are none, each node serves the connections that reach it.
+	// AllNodes is true if an advertisement of the address has distribution AllNodes. Serving are the nodes that get its new TCP
+	// connections. If there are none, each node serves the connections that reach it.
 	AllNodes bool
 	Serving  []steering.Node
+
+	// FollowsPods is false if an advertisement of the address has followPods false.
+	FollowsPods bool
 
 	// Routed is true if an advertisement of the address has returnPath Routed.
 	Routed bool
@@ -117,8 +120,8 @@ func (p speaker) outlook(addr netip.Addr, steers map[string]bool, peers map[stri
 	}
 	o.Owner = p.owner.Expected(addr)
 	o.Verdicts, o.Mismatch = election.Explain(p.Candidates(addr), o.Owner), owner.Mismatch(p.State, addr)
-	o.AllNodes, o.Serving = p.AllNodes(addr), p.serving.SetOf(addr, steers).Nodes
-	o.Routed = p.Routed(addr)
+	o.AllNodes, o.Serving = p.AllNodes(addr), p.serving.SetOf(addr, steers).ForTCP()
+	o.FollowsPods, o.Routed = p.FollowsPods(addr), p.Routed(addr)
 	for _, node := range slices.Sorted(maps.Keys(peers)) {
 		prefixes, why, _ := p.routes.Eligible(addr, node, true)
 		if why != election.Fit {

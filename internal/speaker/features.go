@@ -17,7 +17,9 @@ import (
 
 func (s *steeringPart) addStatus(out *v1beta1.SpeakerStatus) {
 	left, counted := s.connectionsLeft()
-	out.Connections = left
+	if s.mayStopSoon() {
+		out.Connections = left
+	}
 	if s.state.Nodes[s.node].Draining && counted { // a client that waits for the end of a drain needs both
 		out.Draining = true
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-kit/log/level"
 
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/planner/owner"
@@ -121,15 +122,16 @@ func (l *Loop) read() *changes {
 			l.readMembers(c)
 		}
 	}
-	l.updateState(c.now)
+	c.addresses = l.updateState(c.now).Addresses
 	return c
 }
 
 // updateState evaluates what is new in the state of the cluster, and passes it on to those who decide.
-func (s *shared) updateState(now time.Time) {
+func (s *shared) updateState(now time.Time) cluster.Changes {
 	changed := s.state.Update(now)
 	s.owner.Changed(changed)
 	s.routes.Changed(changed)
+	return changed
 }
 
 // readCluster takes what changed in the cluster, and lets the parts read.

@@ -118,12 +118,13 @@ type published struct {
 // changes is what a step reacts to. The loop fills in the first group, and parts add the rest for later parts.
 type changes struct {
 	cluster.News
-	now      time.Time
-	joined   bool            // until then, only routes are announced
-	proven   bool            // false while this node may not serve yet, see StartCarefully
-	ring     bool            // members, or their health
-	members  []gossip.Member // all, if ring is set
-	returned bool            // a member is back that may have announced something meanwhile
+	addresses map[netip.Addr]struct{} // whose Services changed
+	now       time.Time
+	joined    bool            // until then, only routes are announced
+	proven    bool            // false while this node may not serve yet, see StartCarefully
+	ring      bool            // members, or their health
+	members   []gossip.Member // all, if ring is set
+	returned  bool            // a member is back that may have announced something meanwhile
 
 	links    bool // interfaces, or other hosts there
 	steering bool // an address has another owner, the links have changed, or lost nodes do not answer on the link

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -38,7 +39,8 @@ type reachPart struct {
 	routed  map[string]bool   // groups of addresses that this node tries through a router
 	request test
 	wish    map[reach.Key]reach.Attempt
-	served  []string // see network.Health.Reached
+	number  map[netip.Addr]int // of the attempts in wish
+	served  []string           // see network.Health.Reached
 }
 
 // test is a request of a user to try addresses, see [owner.AnnotationTest].
@@ -101,23 +103,51 @@ func (r *reachPart) update(c *changes) time.Time {
 	for addr := range addrs {
 		r.attempts(addr, next)
 	}
-	if !all {
-		for key, a := range r.wish {
-			if _, again := c.announced[key.Addr]; !again {
-				next[key] = a
-			}
-		}
-	}
+	sameNumber := len(next) == r.numberAt(c.announced)
 	r.newcomers(next)
-	if !maps.Equal(r.wish, next) {
-		r.wish, r.stale = next, true
-		r.driver.Set(next, max(minAskPause, time.Duration(len(r.state.Members))*askShare))
+	if all {
+		r.setWish(next)
+	} else if !sameNumber || !r.hasAll(next) { // else the step costs nothing for the other addresses
+		wish := maps.Clone(r.wish)
+		maps.DeleteFunc(wish, func(key reach.Key, _ reach.Attempt) bool { _, again := c.announced[key.Addr]; return again })
+		maps.Copy(wish, next)
+		r.setWish(wish)
 	}
 	if r.stale && r.reporter != nil {
 		r.reporter.SetAttempts(r.results())
 	}
 	r.stale = false
 	return r.request.until
+}
+
+// numberAt returns how many attempts the driver has for some addresses.
+func (r *reachPart) numberAt(addrs map[netip.Addr]struct{}) (n int) {
+	for addr := range addrs {
+		n += r.number[addr]
+	}
+	return n
+}
+
+// hasAll reports whether the driver has these attempts already.
+func (r *reachPart) hasAll(attempts map[reach.Key]reach.Attempt) bool {
+	for key, a := range attempts {
+		if r.wish[key] != a {
+			return false
+		}
+	}
+	return true
+}
+
+// setWish replaces all attempts of the driver.
+func (r *reachPart) setWish(wish map[reach.Key]reach.Attempt) {
+	if r.wish != nil && maps.Equal(r.wish, wish) {
+		return
+	}
+	r.wish, r.number, r.stale = wish, map[netip.Addr]int{}, true
+	for key := range wish {
+		r.number[key.Addr]++
+	}
+	r.driver.Set(wish, max(minAskPause, time.Duration(len(r.state.Members))*askShare))
 }
 
 const (
@@ -130,7 +160,7 @@ const (
 // newcomers adds an address of each node that has just started, and that other nodes are to reach before it takes part. It is tried there although
 // another node announces it. Such attempts have no Service in the API.
 func (r *reachPart) newcomers(wish map[reach.Key]reach.Attempt) {
-	reports := r.driver.Reports()
+	reports := sync.OnceValue(r.driver.Reports)
 	r.served = nil
 	for _, name := range slices.Sorted(maps.Keys(r.paths)) {
 		health := r.state.Members[name].Health
@@ -146,7 +176,7 @@ func (r *reachPart) newcomers(wish map[reach.Key]reach.Attempt) {
 		key := reach.Key{Service: types.NamespacedName{Name: name}, Addr: addr}
 		source := p.own.Address(addr.Is4())
 		wish[key] = reach.Attempt{Interface: p.own.Name, Source: source, Via: p.theirs.MAC, Ports: ports}
-		if reports[key].Verdict == v1beta1.ResultReached {
+		if reports()[key].Verdict == v1beta1.ResultReached {
 			r.served = append(r.served, name)
 		}
 	}

@@ -1,6 +1,8 @@
 package speaker
 
 import (
+	"net/netip"
+	"slices"
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -23,13 +25,15 @@ type Steering interface {
 // steeringPart distributes connections to the nodes that serve them.
 type steeringPart struct {
 	basePart
-	driver   Steering       // nil if there is none
-	wake     time.Time      // when to update the table although nothing happens; zero for never
-	table    steering.Table // the last one
-	kept     keptBy         // what table.Kept follows from
-	egress   []serving.Egress
-	relays   bool // this node may have to pass on answers to pods of other nodes
-	returned bool // answers have left by the way of their requests since this speaker was started
+	driver    Steering       // nil if there is none
+	wake      time.Time      // when to update the table although nothing happens; zero for never
+	table     steering.Table // the last one
+	kept      keptBy         // what table.Kept follows from
+	drained   bool           // this node was being drained at the last updateCount
+	misplaced []netip.Addr   // see network.Health
+	egress    []serving.Egress
+	relays    bool // this node may have to pass on answers to pods of other nodes
+	returned  bool // answers have left by the way of their requests since this speaker was started
 }
 
 // keptBy says to which addresses this node may have kept connections.
@@ -74,19 +78,19 @@ func (s *steeringPart) update(c *changes) time.Time {
 		return time.Time{}
 	}
 	if s.driver == nil {
-		if c.Config != nil || len(c.Services) > 0 {
+		if c.Config != nil || s.changesEgress(c) {
 			_, s.egress = s.serving.Egress(nil, c.now)
 		}
 		return time.Time{}
 	}
-	s.driver.Count(s.keptBy().draining)
+	s.updateCount()
 	due := !s.wake.IsZero() && !c.now.Before(s.wake)
 	status := s.status()
 	s.returned = s.returned || len(status.Returned.Interfaces) > 0
 	if status.PortsElsewhere != nil && s.serving.SetPortsElsewhere(*status.PortsElsewhere) {
 		due = true
 	}
-	if due || c.steering || c.ring || c.moved || c.Nodes != nil || c.Config != nil || len(c.Services) > 0 {
+	if due || c.steering || c.ring || c.moved || c.Nodes != nil || c.Config != nil || s.changesTable(c) {
 		t, wake := s.serving.Update(c.now)
 		s.wake, s.published.served = wake, t.Served
 		t.Egress, s.egress = s.serving.Egress(t.Links, c.now)
@@ -99,6 +103,45 @@ func (s *steeringPart) update(c *changes) time.Time {
 	s.updateKept()
 	s.published.steering = s.status()
 	return s.wake
+}
+
+// changesTable reports whether the changes of Services need another table. Most changes of endpoints do not.
+func (s *steeringPart) changesTable(c *changes) bool {
+	return len(c.Services) > 0 && (s.changesEgress(c) || !s.serving.IsCurrent(s.table, c.addresses, c.now))
+}
+
+// changesEgress reports whether a Service has changed whose pods use its address, or did so on this node.
+func (s *steeringPart) changesEgress(c *changes) bool {
+	for key, svc := range c.Services {
+		did := slices.ContainsFunc(s.egress, func(e serving.Egress) bool { return e.Service == key })
+		if did || s.serving.EgressPolicy(svc) != v1beta1.EgressNone {
+			return true
+		}
+	}
+	return false
+}
+
+// updateCount has the container count what this node serves while a user or a misplaced address waits for that.
+func (s *steeringPart) updateCount() {
+	if draining := s.keptBy().draining; draining != s.drained {
+		s.drained = draining
+		s.driver.Count(false) // a count from before a drain must not end it
+	}
+	status, needsFlows := s.status(), false
+	s.misplaced = nil
+	if status.Steers() {
+		s.misplaced = s.owner.Misplaced(func(addr netip.Addr) bool {
+			needsFlows = true
+			lives := func(pod netip.Addr) bool { return s.state.IsEndpoint(pod, addr) }
+			return !status.Counted || slices.ContainsFunc(status.Flows[addr], lives)
+		})
+	}
+	s.driver.Count(needsFlows || s.mayStopSoon())
+}
+
+// mayStopSoon reports whether this node is drained or cordoned.
+func (s *steeringPart) mayStopSoon() bool {
+	return s.keptBy().draining || s.state.Nodes[s.node].Cordoned
 }
 
 // likelyEntries returns the interfaces on which requests arrive. If no router is on a link, they come by the default route.
@@ -142,7 +185,7 @@ func (s *steeringPart) addHealth(h *network.Health) {
 	}
 	status := s.status()
 	h.Ports, h.Lingering, h.Outdated = s.serving.SourcePorts(), status.AlsoHeld(), status.Outdated
-	h.Steers = status.Steers() && !s.rulesEnd
+	h.Steers, h.Misplaced = status.Steers() && !s.rulesEnd, s.misplaced
 	h.Echoes = status.Phase == steering.Following && status.Verdict.Echoes && !s.rulesEnd
 	h.SteppedBack, h.NoReturnPath = status.Verdict.Fault.Exists(), status.Returned.Off
 	h.Impaired, h.Flushed, h.SawRewrite = s.impaired(), status.Flushed, status.Verdict.Fault == steering.Rewritten(s.node)

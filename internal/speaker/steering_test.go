@@ -22,10 +22,11 @@ import (
 type fakeSteering struct {
 	status steering.Status
 	table  steering.Table
+	counts bool
 }
 
 func (s *fakeSteering) Steer(t steering.Table)   { s.table = t }
-func (s *fakeSteering) Count(bool)               {}
+func (s *fakeSteering) Count(on bool)            { s.counts = on }
 func (s *fakeSteering) Status() steering.Status  { return s.status }
 func (s *fakeSteering) Changed() <-chan struct{} { return nil }
 

@@ -3,6 +3,7 @@ package clustertest
 
 import (
 	"net/netip"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -31,6 +32,22 @@ func Anywhere(addrs ...string) cluster.Service {
 func Local(node string, addrs ...string) cluster.Service {
 	return Holds(cluster.Backends{Nodes: map[string]int{node: 1}}, addrs...)
 }
+
+// WithPods is a Service with pods such as "a@n1", which is ready on node n1. "a@n1?" is not ready, and "a@n1!" terminates.
+func WithPods(svc *corev1.Service, pods ...string) cluster.Service {
+	slice := plannertest.Slice(svc.Name, svc.Name)
+	for _, pod := range pods {
+		unready, terminating := strings.HasSuffix(pod, "?"), strings.HasSuffix(pod, "!")
+		name, node, _ := strings.Cut(strings.TrimRight(pod, "?!"), "@")
+		e := plannertest.Endpoint(node, new(!unready && !terminating), new(!unready))
+		e.Conditions.Terminating, e.Addresses = &terminating, []string{PodAddress(name).String()}
+		slice.Endpoints = append(slice.Endpoints, e)
+	}
+	return cluster.ServiceOf(svc, true).With([]cluster.Endpoints{cluster.EndpointsOf(slice, "")})
+}
+
+// PodAddress is the address of a pod of WithPods, whose name is a letter.
+func PodAddress(name string) netip.Addr { return netip.AddrFrom4([4]byte{10, 244, 0, name[0]}) }
 
 // Holds is a Service with these addresses from pool "lan".
 func Holds(b cluster.Backends, addrs ...string) cluster.Service {

@@ -64,7 +64,7 @@ func (p *Planner) opens(a *address) time.Time {
 // remembers the claim. It has the connections to the address, so it comes before all heirs.
 func (p *Planner) resumes(a *address) bool {
 	_, had := p.resumed[a.addr]
-	return had && a.vacant.why == election.Unclaimed && slices.Contains(a.result.Heirs, p.self)
+	return had && a.vacant.why == election.Unclaimed && p.candidatesOf(a).IsAmongBest(p.self)
 }
 
 // turn returns how many heirs have not claimed an address in their time, or -1 if the time of the first one has not begun.
@@ -144,8 +144,12 @@ func (p *Planner) heir(a *address, now time.Time) string {
 		return first
 	}
 	planned := a.result.Owner != "" && !a.result.Why.Unfit() // the owner can stay, so only heirs that are better may take the address
+	isBetter := p.candidatesOf(a).IsAmongBest                // nodes can disagree about pods, and that must not delay a move for a fault
+	if a.vacant.why.Optional() {
+		isBetter = func(n string) bool { return slices.Contains(a.result.Heirs, n) }
+	}
 	order := slices.DeleteFunc(election.Order(a.addr, p.cluster.Candidates(a.addr)), func(n string) bool {
-		return n == first || planned && !slices.Contains(a.result.Heirs, n)
+		return n == first || planned && !isBetter(n)
 	})
 	return append([]string{first}, order...)[turn%(len(order)+1)]
 }
@@ -155,18 +159,19 @@ func (p *Planner) mayClaim(a *address, why election.Reason, now time.Time) bool 
 	switch why {
 	case election.Unclaimed:
 		return p.turn(a, now) >= 0
-	case election.Rebalanced:
-		return p.cluster.OnGreaterSide()
 	case election.LinkSilent, election.NoInterface, election.NotAlive:
 		return p.isProven(a, why, now)
 	}
-	return true
+	return !why.Optional() || p.cluster.OnGreaterSide()
 }
 
 // claimFor claims an address for this node, and returns the claim.
 func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) election.Claim {
 	known := a.claim
 	a.claim = known.Next(p.self, p.cluster.OnGreaterSide())
+	if _, resumed := p.resumed[a.addr]; !resumed && !a.contested {
+		a.placement.loose = why != election.Requested
+	}
 	delete(p.moves, a.addr)
 	delete(p.resumed, a.addr)
 	switch before := a.dispute; {
@@ -217,6 +222,9 @@ func (p *Planner) setWake(a *address, now time.Time) {
 		if parted := p.cluster.Lost.At.Add(cluster.PartingTime); a.question.Addr.IsValid() && parted.After(now) {
 			sooner(parted)
 		}
+	}
+	if pl := &a.placement; pl.why != election.Fit && !pl.due {
+		sooner(pl.dueAt(p.self))
 	}
 	if d := a.dispute; d != nil {
 		over := d.until.Add(disputeMemory)

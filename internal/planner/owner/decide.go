@@ -45,8 +45,9 @@ func (d Decision) AnsweredBy(node string) bool {
 type address struct {
 	addr       netip.Addr
 	claim      election.Claim
-	electorate *cluster.Electorate // nil until fieldOf finds it
+	electorate *cluster.Electorate // nil until candidatesOf finds it
 	reach      cluster.Reach
+	placement  placement
 	result     election.Result
 	decision   Decision
 
@@ -95,6 +96,9 @@ func (p *Planner) judge(a *address, now time.Time) (changed bool) {
 		a.result = election.Result{}
 		return true
 	}
+	if a.electorate == nil { // see mark
+		a.placement.readPods(p.cluster, a.addr, now)
+	}
 	before, f := a.result, p.fieldOf(a)
 	if a.claim.Last() {
 		a.result = election.Appoint(a.addr, p.cluster.Candidates(a.addr))
@@ -108,11 +112,17 @@ func (p *Planner) judge(a *address, now time.Time) (changed bool) {
 			d.until = now
 		}
 	}
-	p.spread.Set(a.addr, a.result, p.cluster.Siblings(a.addr))
-	return a.result.Owner != before.Owner || a.result.Why != before.Why
+	p.readReport(a, now)
+	p.spread.Set(a.addr, a.result, a.placement.siblings)
+	return a.result.Owner != before.Owner || a.result.Why != before.Why || a.result.Misplaced != before.Misplaced
 }
 
 func (p *Planner) fieldOf(a *address) *election.Field {
+	return p.candidatesOf(a).WithPods(a.placement.nodes)
+}
+
+// candidatesOf returns the Field of an address without regard to its pods. Many addresses have the same one.
+func (p *Planner) candidatesOf(a *address) *election.Field {
 	if a.electorate == nil {
 		a.electorate, a.reach = p.cluster.ElectorateOf(a.addr), p.cluster.ReachOf(a.addr)
 	}
@@ -124,7 +134,7 @@ func (p *Planner) updateVacancy(a *address, now time.Time) {
 	why := a.result.Why
 	switch {
 	case a.result.Open():
-	case p.spread.Heir(a.addr) != "":
+	case p.spread.Heir(a.addr) != "" && a.placement.mayBeRebalanced():
 		why = election.Rebalanced
 	default:
 		a.vacant = nil
@@ -164,6 +174,7 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 		p.newQuestions = true
 		delete(p.answers, a.addr)
 	}
+	p.updateMisplaced(a, now)
 	p.setWake(a, now)
 	if !c.Old.equal(c.New) {
 		out.Changes = append(out.Changes, c)

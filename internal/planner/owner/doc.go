@@ -6,6 +6,7 @@
 //
 //	held       A node has claimed it and is eligible. That node announces it, or a stand-in answers while its speaker is away (decide.go).
 //	  │        The owner can no longer serve it, another node serves it much better, or a user moves it (judge, updateVacancy).
+//	  │        Or the owner reports that another node is a better place for it (misplaced.go).
 //	vacant     It needs a new owner. The heirs have a time each for their claim, one after the other (claims.go: opens, turn, heir).
 //	  │        It is this node's turn, and nothing proves yet that the owner no longer answers (evidence.go, suspects.go).
 //	asked      This node asks the link who answers for the address, or waits until it hears any other host there.

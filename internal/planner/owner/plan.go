@@ -40,6 +40,9 @@ type Planner struct {
 	watched   map[network.Neighbor]network.Suspect // the Suspects of the last Plan
 	silent    map[network.Neighbor]bool            // those of them that do not answer on the link
 
+	misplaced   map[*address]struct{} // that this node owns, and should not keep
+	schedulable bool                  // this node was, at the last change of Nodes
+
 	lastMove string                   // the last value of SetMove
 	moves    map[netip.Addr]time.Time // addresses that this node is still asked to take over, and until when
 	resumed  map[netip.Addr]struct{}  // addresses that this node announced before its speaker was restarted, and that no node has claimed since
@@ -54,6 +57,7 @@ func New(cluster *cluster.State) *Planner {
 		addresses: map[netip.Addr]*address{},
 		scopes:    map[netip.Addr]network.Scope{},
 		timed:     map[*address]struct{}{},
+		misplaced: map[*address]struct{}{},
 		spread:    election.NewSpread(),
 		moves:     map[netip.Addr]time.Time{},
 		resumed:   map[netip.Addr]struct{}{},
@@ -215,6 +219,7 @@ func (p *Planner) Changed(c cluster.Changes) {
 			p.dirty[a.addr] = struct{}{}
 		}
 	}
+	p.markMisplaced(c.Nodes)
 	if len(c.Eligible) == 0 {
 		return
 	}

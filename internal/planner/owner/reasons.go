@@ -25,6 +25,8 @@ var because = map[election.Reason]string{
 	election.LessPreferred:    "another node is preferred",
 	election.Requested:        "requested with heraldctl move",
 	election.Rebalanced:       "more addresses than its share",
+	election.PodElsewhere:     "the pods are on other nodes",
+	election.Cordoned:         "cordoned",
 }
 
 // TakeoverReasons returns the reasons for which an address can be taken from its owner.

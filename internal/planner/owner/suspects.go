@@ -127,11 +127,11 @@ func (p *Planner) spreadWithout(nodes []string) *election.Spread {
 		if len(p.cluster.Holders[addr]) == 0 {
 			continue
 		}
-		f := p.fieldOf(a)
+		f := p.candidatesOf(a)
 		if left[f] == nil {
 			left[f] = f.Without(nodes)
 		}
-		spread.Set(addr, left[f].Judge(a.claim.Node, a.electorate.Rebalance), p.cluster.Siblings(addr))
+		spread.Set(addr, left[f].WithPods(a.placement.nodes).Judge(a.claim.Node, a.electorate.Rebalance), a.placement.siblings)
 	}
 	spread.Share()
 	return spread

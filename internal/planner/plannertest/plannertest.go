@@ -105,7 +105,7 @@ func Slice(name, svc string, endpoints ...discoveryv1.Endpoint) *discoveryv1.End
 }
 
 // ParseConfig reads documents "Kind name {spec}", the first being the oldest.
-func ParseConfig(t *testing.T, lines ...string) *config.Config {
+func ParseConfig(t testing.TB, lines ...string) *config.Config {
 	t.Helper()
 	var b strings.Builder
 	for i, l := range lines {

@@ -151,15 +151,8 @@ func (s *Planner) applicants() (out []applicant) {
 		if svc.Egress == "" && !byPool {
 			continue // as nearly always: there may be 10,000
 		}
-		a := applicant{Service: svc, key: key, asks: svc.Egress != ""}
-		policy := svc.Egress
-		for _, h := range svc.Held {
-			if pool, _ := s.cluster.Config.Pool(s.cluster.PoolOf(h.Addr)); policy == "" || policy == v1beta1.EgressNone && !a.asks {
-				policy = pool.Egress
-			}
-		}
-		if a.required = policy == v1beta1.EgressRequired; a.required || policy == v1beta1.EgressPreferred {
-			out = append(out, a)
+		if policy := s.EgressPolicy(svc); policy != v1beta1.EgressNone {
+			out = append(out, applicant{Service: svc, key: key, asks: svc.Egress != "", required: policy == v1beta1.EgressRequired})
 		}
 	}
 	slices.SortFunc(out, func(x, y applicant) int {
@@ -169,6 +162,17 @@ func (s *Planner) applicants() (out []applicant) {
 		return cmp.Compare(x.key.String(), y.key.String())
 	})
 	return out
+}
+
+// EgressPolicy returns the policy of a Service, or else that of its first pool that has one.
+func (s *Planner) EgressPolicy(svc cluster.Service) v1beta1.EgressPolicy {
+	policy := svc.Egress
+	for _, h := range svc.Held {
+		if pool, _ := s.cluster.Config.Pool(s.cluster.PoolOf(h.Addr)); pool.Egress != v1beta1.EgressNone {
+			policy = cmp.Or(policy, pool.Egress)
+		}
+	}
+	return cmp.Or(policy, v1beta1.EgressNone)
 }
 
 // exit returns the address of the Service that a pod uses: the first one of the pod's family.
@@ -221,29 +225,4 @@ func (s *Planner) unreturned(addr netip.Addr, links []steering.Link, now time.Ti
 		}
 	}
 	return ""
-}
-
-// best returns the members that serve an address best, of those that may.
-func (s *Planner) best(addr netip.Addr, may func(node string) bool) (out []election.Candidate) {
-	best := 0
-	for name := range s.cluster.Members {
-		if !may(name) {
-			continue
-		}
-		c := s.cluster.Server(addr, name)
-		if !s.kernels[name].restart.IsZero() { // its new speaker has no BGP session at first
-			c.Reachable = c.Reachable || s.cluster.HasPeer(name)
-		}
-		if c.Unfit() != election.Fit {
-			continue
-		}
-		switch standing := c.Faults(); {
-		case len(out) == 0 || standing < best:
-			out, best = append(out[:0], c), standing
-		case standing == best:
-			out = append(out, c)
-		}
-	}
-	slices.SortFunc(out, func(x, y election.Candidate) int { return cmp.Compare(x.Node, y.Node) })
-	return out
 }

@@ -31,6 +31,7 @@ const catchUpTime = time.Minute
 type holders struct {
 	receivers []string             // can get new connections; sorted
 	former    map[string]time.Time // when each one stopped being a receiver
+	asked     string               // the last search, see askedIn
 }
 
 // update sets the receivers, and forgets the former ones whose reports are to be trusted.
@@ -75,17 +76,22 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 			t.Served[addr] = true
 		}
 		one := f.among(addr, h)
+		h.asked = askedIn(one)
 		if len(one.Ask)+len(one.Copy) == 0 && one.Last == "" {
 			continue
 		}
-		key := strings.Join(one.Ask, " ") + "/" + strings.Join(one.Copy, " ") + "/" + one.Last
-		at, known := index[key]
+		at, known := index[h.asked]
 		if !known {
-			at, index[key] = len(t.Searches), len(t.Searches)
+			at, index[h.asked] = len(t.Searches), len(t.Searches)
 			t.Searches = append(t.Searches, one)
 		}
 		t.Searches[at].Addresses = append(t.Searches[at].Addresses, addr)
 	}
+}
+
+// askedIn returns a key that searches with the same nodes share.
+func askedIn(s steering.Search) string {
+	return strings.Join(s.Ask, " ") + "/" + strings.Join(s.Copy, " ") + "/" + s.Last
 }
 
 func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
@@ -159,7 +165,7 @@ func (f search) receivers(addr netip.Addr, set steering.Set) []string {
 	if owner := f.Owner(addr); owner != "" {
 		out = append(out, owner)
 	}
-	for _, n := range set.Nodes {
+	for _, n := range set.Nodes { // not only those for TCP: nodes with earlier versions use them all
 		out = append(out, n.Name)
 	}
 	slices.Sort(out)

@@ -5,6 +5,7 @@ package serving
 import (
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -26,6 +27,7 @@ type Planner struct {
 
 	started    time.Time               // when Update was called first
 	kernels    map[string]kernel       // of the members, by node
+	settled    map[string]bool         // whether each of them may serve new connections
 	unattended []network.Member        // see SetUnattended
 	peers      map[string]peer         // the other nodes that may be alive
 	holders    map[netip.Addr]*holders // of each address
@@ -55,7 +57,7 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 	if s.started.IsZero() {
 		s.started = now
 	}
-	settled := s.updateKernels(now, soon)
+	s.settled = s.updateKernels(now, soon)
 	s.updatePeers(now, soon)
 	if !s.cluster.Steady {
 		soon(s.cluster.Reunited.Add(cluster.PartingTime))
@@ -68,7 +70,7 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 	}
 	for addr := range s.cluster.Holders {
 		t.Addresses[addr] = steering.EntryNode
-		if set := s.SetOf(addr, settled); len(set.Nodes) > 0 {
+		if set := s.SetOf(addr, s.settled); len(set.Nodes) > 0 {
 			name := set.Name()
 			t.Sets[name], t.Addresses[addr] = set, name
 		}
@@ -79,6 +81,28 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 	t.RewrittenAt = s.rewrittenAt(t.Links)
 	s.addSearches(&t, now, soon)
 	return t, wake
+}
+
+// IsCurrent reports whether the last Table still applies to some addresses after their Services have changed, and nothing else.
+// Its cost does not grow with the number of Services, as that of Update does.
+func (s *Planner) IsCurrent(t steering.Table, addrs map[netip.Addr]struct{}, now time.Time) bool {
+	f := s.newSearch(now, func(time.Time) {})
+	for addr := range addrs {
+		h, set := s.holders[addr], s.SetOf(addr, s.settled)
+		_, callsOut := t.Egress.Addresses[addr]
+		_, wasRouted := slices.BinarySearchFunc(t.Return.Routed, addr, netip.Addr.Compare)
+		if h == nil || len(s.cluster.Holders[addr]) == 0 || callsOut || wasRouted != s.cluster.Routed(addr) {
+			return false
+		}
+		if pods, isKept := t.Kept[addr]; isKept && !reflect.DeepEqual(pods, s.podsOf(addr)) {
+			return false
+		}
+		sameSet := set.Name() == t.Sets[t.Addresses[addr]].Name()
+		if !sameSet || !slices.Equal(h.receivers, f.receivers(addr, set)) || h.asked != askedIn(f.among(addr, h)) {
+			return false
+		}
+	}
+	return true
 }
 
 // restartTime is how long a member continues to serve its share of new connections after it stopped reporting that it steers. Mostly its speaker is
@@ -145,22 +169,3 @@ func (s *Planner) updateKernel(m network.Member, now time.Time) kernel {
 
 // justStarted reports whether nodes that are new to this speaker were there before it. It may itself have been restarted.
 func (s *Planner) justStarted(now time.Time) bool { return now.Sub(s.started) < cluster.PartingTime }
-
-// SetOf returns the nodes that serve an address together: of those that could own it or announce it by BGP, the ones that serve it best.
-// The set is empty if each node serves the connections that reach it.
-func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) (set steering.Set) {
-	if !s.cluster.AllNodes(addr) {
-		return set
-	}
-	for _, c := range s.best(addr, func(node string) bool { return settled[node] }) {
-		node := steering.Node{Name: c.Node}
-		for _, key := range s.cluster.Holders[addr] {
-			node.Weight += s.cluster.Services[key].Of(addr).Nodes[c.Node] // 0 if any node can serve the address
-		}
-		set.Nodes = append(set.Nodes, node)
-	}
-	for _, key := range s.cluster.Holders[addr] {
-		set.ByClient = set.ByClient || s.cluster.Services[key].Affinity
-	}
-	return set
-}

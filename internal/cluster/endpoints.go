@@ -1,0 +1,179 @@
+package cluster
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+
+	"heraldlb.io/herald/internal/election"
+)
+
+// Endpoints has what Herald reads from an EndpointSlice.
+type Endpoints struct {
+	Service  types.NamespacedName
+	Family   discoveryv1.AddressType
+	All      []Endpoint
+	Identity uint64            // see Backends
+	Serving  []netip.Addr      // of those that are Ready or Terminating
+	UDP      map[string]uint16 // the target ports, by the names of the Service's ports, if there are pods on the speaker's own node
+}
+
+type Endpoint struct {
+	Node        string // "" if it is outside of the cluster, such as a virtual machine
+	Ready       bool
+	Unready     bool         // it is neither ready nor being deleted
+	Terminating bool         // it still serves: kube-proxy uses it if no endpoint of its node is ready (KEP-1669)
+	Pod         []netip.Addr // its addresses, if it is a pod on the speaker's own node
+}
+
+// byController is the value of the label discoveryv1.LabelManagedBy on EndpointSlices for the pods that a Service selects. Kubernetes' controller
+// corrects all slices with it. Users can write others, with any address (CVE-2021-25740).
+const byController = "endpointslice-controller.k8s.io"
+
+// EndpointsOf returns the Endpoints of an API object for the speaker of the node self. Conditions that are not set count as true.
+func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
+	out := Endpoints{Service: types.NamespacedName{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}, Family: s.AddressType}
+	for _, e := range s.Endpoints {
+		is := Endpoint{Node: ptr.Deref(e.NodeName, ""), Ready: ptr.Deref(e.Conditions.Ready, true)}
+		is.Unready = !is.Ready && !ptr.Deref(e.Conditions.Terminating, false)
+		is.Terminating = !is.Ready && !is.Unready && ptr.Deref(e.Conditions.Serving, true)
+		out.Identity += identityOf(e)
+		if is.Node != "" && is.Node == self && s.Labels[discoveryv1.LabelManagedBy] == byController {
+			for _, text := range e.Addresses {
+				if addr, err := netip.ParseAddr(text); err == nil {
+					is.Pod = append(is.Pod, addr)
+				}
+			}
+		}
+		if (is.Ready || is.Terminating) && len(e.Addresses) > 0 {
+			if addr, err := netip.ParseAddr(e.Addresses[0]); err == nil { // kube-proxy uses only the first one
+				out.Serving = append(out.Serving, addr)
+			}
+		}
+		out.All = append(out.All, is)
+	}
+	if slices.ContainsFunc(out.All, func(e Endpoint) bool { return len(e.Pod) > 0 }) {
+		out.UDP = udpPorts(s.Ports)
+	}
+	return out
+}
+
+// identityOf returns a hash of an endpoint. That of a pod stays the same if it gets another address, as after a reboot.
+func identityOf(e discoveryv1.Endpoint) uint64 {
+	name := strings.Join(e.Addresses, " ")
+	if e.TargetRef != nil {
+		name = e.TargetRef.Name + " " + string(e.TargetRef.UID)
+	}
+	return election.Mix(election.HashName(ptr.Deref(e.NodeName, "") + " " + name))
+}
+
+// EndpointsByService returns the Endpoints of API objects for a program that is not a speaker.
+func EndpointsByService(all []discoveryv1.EndpointSlice) map[types.NamespacedName][]Endpoints {
+	out := map[types.NamespacedName][]Endpoints{}
+	for i := range all {
+		e := EndpointsOf(&all[i], "")
+		out[e.Service] = append(out[e.Service], e)
+	}
+	return out
+}
+
+func udpPorts(ports []discoveryv1.EndpointPort) map[string]uint16 {
+	out := map[string]uint16{}
+	for _, p := range ports {
+		if p.Protocol != nil && *p.Protocol == corev1.ProtocolUDP && p.Port != nil && p.Name != nil {
+			out[*p.Name] = uint16(*p.Port)
+		}
+	}
+	return out
+}
+
+func servingIn(all []Endpoints) (out []netip.Addr) {
+	for _, s := range all {
+		out = append(out, s.Serving...)
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return out
+}
+
+// podsIn returns the pods on the speaker's own node, whether or not they are ready.
+func podsIn(slices []Endpoints) map[netip.Addr]string {
+	var out map[netip.Addr]string
+	for _, s := range slices {
+		for _, e := range s.All {
+			for _, addr := range e.Pod {
+				if out == nil {
+					out = map[netip.Addr]string{}
+				}
+				out[addr] = e.Node
+			}
+		}
+	}
+	return out
+}
+
+// serversIn returns the sockets at which the pods on the speaker's own node receive packets for UDP ports of a Service, by name, with these ports.
+func serversIn(slices []Endpoints, ports map[string]uint16) map[netip.AddrPort]uint16 {
+	var out map[netip.AddrPort]uint16
+	for _, s := range slices {
+		for name, target := range s.UDP {
+			port, known := ports[name]
+			for _, e := range s.All {
+				for _, addr := range e.Pod {
+					at := netip.AddrPortFrom(addr, target)
+					if other, has := out[at]; !known || has && other < port {
+						continue
+					}
+					if out == nil {
+						out = map[netip.AddrPort]uint16{}
+					}
+					out[at] = port
+				}
+			}
+		}
+	}
+	return out
+}
+
+// backendsIn returns the nodes with endpoints of a family.
+func backendsIn(all []Endpoints, family discoveryv1.AddressType, local bool) (b Backends) {
+	var endpoints []Endpoint
+	for _, s := range all {
+		if s.Family == family {
+			endpoints, b.Identity = append(endpoints, s.All...), b.Identity+s.Identity
+		}
+	}
+	serves := func(e Endpoint) bool { return e.Ready || e.Terminating }
+	serving, ready := nodesOf(endpoints, serves), nodesOf(endpoints, func(e Endpoint) bool { return e.Ready })
+	if !local || len(serving) == 0 {
+		b.Anywhere = slices.ContainsFunc(endpoints, serves) // also outside of the cluster
+		b.Used, b.Unready = ready, nodesOf(endpoints, func(e Endpoint) bool { return e.Unready })
+		if len(ready) == 0 {
+			b.Used = serving
+		}
+		return b
+	}
+	b.Nodes, b.Terminating = map[string]int{}, map[string]struct{}{}
+	for _, node := range serving {
+		b.Nodes[node]++
+		if _, hasReady := slices.BinarySearch(ready, node); !hasReady {
+			b.Terminating[node] = struct{}{}
+		}
+	}
+	return b
+}
+
+// nodesOf returns the node of each endpoint in the cluster that has a property; sorted.
+func nodesOf(endpoints []Endpoint, is func(Endpoint) bool) (nodes []string) {
+	for _, e := range endpoints {
+		if e.Node != "" && is(e) {
+			nodes = append(nodes, e.Node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}

@@ -1,0 +1,330 @@
+package owner
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/cluster/clustertest"
+	"heraldlb.io/herald/internal/election"
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/planner/plannertest"
+)
+
+// following is three nodes that steer and report their misplaced addresses. All Services have the same pods.
+type following struct {
+	*testing.T
+	*speakers
+	ring     []network.Member
+	services []*corev1.Service
+	flows    bool // all addresses have UDP flows
+	moves    []string
+}
+
+func newFollowing(t *testing.T) *following {
+	s, n1, n2, n3 := threeNodes(t)
+	f := &following{T: t, speakers: s, ring: []network.Member{n1, n2, n3}}
+	for i := range f.ring {
+		f.ring[i].Health.Steers = true
+	}
+	f.services = []*corev1.Service{plannertest.Service("shop", corev1.ServiceExternalTrafficPolicyCluster, vip)}
+	f.pass(0)
+	return f
+}
+
+// pass lets time pass, in steps of a second.
+func (f *following) pass(d time.Duration) {
+	for end := f.now.Add(d); ; f.now = f.now.Add(time.Second) {
+		for range 3 { // the report, the claim, and the end of the report
+			f.exchange()
+		}
+		if !f.now.Before(end) {
+			return
+		}
+	}
+}
+
+func (f *following) exchange() {
+	for i, m := range f.ring {
+		f.ring[i].Health.Misplaced = f.planners[m.Node].Misplaced(func(netip.Addr) bool { return f.flows })
+	}
+	f.all(func(p *node) { p.SetMembers(f.ring) })
+	for node, changes := range f.agree(f) {
+		for _, c := range changes {
+			if c.From != "" {
+				f.moves = append(f.moves, fmt.Sprint(node, " ", c.Taken))
+			}
+		}
+	}
+}
+
+// pods replaces the pods; see clustertest.WithPods.
+func (f *following) pods(pods ...string) {
+	for _, svc := range f.services {
+		f.service(svc.Name, clustertest.WithPods(svc, pods...))
+	}
+	f.pass(0)
+}
+
+func (f *following) cordon(names ...string) {
+	nodes := maps.Clone(f.planners["n1"].Nodes)
+	for name, n := range nodes {
+		n.Cordoned = slices.Contains(names, name)
+		nodes[name] = n
+	}
+	f.nodes(nodes)
+	f.pass(0)
+}
+
+func (f *following) advertise(spec string) {
+	f.config(plannertest.ParseConfig(f.T, "IPAddressPool lan {addresses: [192.0.2.0/24]}", "L2Advertisement all "+spec))
+}
+
+func (f *following) move(to string) {
+	if err := f.planners[to].SetMove(Move{[]netip.Addr{vipAddr}, f.now.Add(time.Minute)}.String(), f.now); err != nil {
+		f.Fatal(err)
+	}
+	f.pass(0)
+}
+
+// restart replaces a speaker by one that has read the cluster, and has no claims.
+func (f *following) restart(name string) *node {
+	old, p := f.planners[name], newNode(name)
+	p.Read(cluster.News{Config: old.Config, Nodes: old.Nodes, Services: old.Services})
+	p.SetJoined(true)
+	f.planners[name] = p
+	return p
+}
+
+// expect checks the moves since its last call, each as its new owner and the reason.
+func (f *following) expect(story string, moves ...string) {
+	f.Helper()
+	if !slices.Equal(f.moves, moves) {
+		f.Errorf("%s: the moves are %q, want %q", story, f.moves, moves)
+	}
+	f.moves = nil
+}
+
+func TestAddressMovesOnceWhenItsPodIsEvicted(t *testing.T) {
+	f := newFollowing(t)
+	f.pods("a@n1")
+	f.cordon("n1")
+	f.pods("a@n1!", "b@n2?")
+	f.pods("b@n2?")
+	f.pass(time.Minute)
+	f.expect("no other node has a ready pod")
+	f.pods("b@n2")
+	f.expect("the new pod is ready", "n2 Cordoned")
+	f.cordon()
+	f.pods("b@n2", "c@n3")
+	f.expect("a rolling update begins")
+	f.pods("b@n2!", "c@n3")
+	f.expect("the old pod terminates", "n3 PodElsewhere")
+}
+
+func TestCordonedNodeHandsOverToOneThatServesAsWell(t *testing.T) {
+	for _, policy := range []corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"} {
+		f := newFollowing(t)
+		f.services[0].Spec.ExternalTrafficPolicy = policy
+		f.pods("a@n1")
+		f.pods("a@n1", "b@n2")
+		f.cordon("n1", "n2")
+		f.expect("all nodes with pods are cordoned")
+		f.ring[1].Health.ServicePathSilent = true
+		f.cordon("n1")
+		f.expect("the other one has a fault")
+		f.ring[1].Health.ServicePathSilent = false
+		f.pass(0)
+		f.expect("it has none", "n2 Cordoned")
+	}
+}
+
+func TestAddressStaysWhereAUserHasPutIt(t *testing.T) {
+	f := newFollowing(t)
+	f.pods("a@n3")
+	f.move("n1")
+	f.pods("a@n3?")
+	f.pods("a@n3")
+	f.cordon("n2")
+	f.pass(time.Hour)
+	f.expect("the pod is the same", "n1 Requested")
+	f.cordon("n1")
+	f.expect("the owner is cordoned", "n3 Cordoned")
+	f.move("n1")
+	f.expect("the user insists", "n1 Requested")
+	f.cordon()
+	f.pods("b@n3")
+	f.expect("the pod is replaced", "n3 PodElsewhere")
+}
+
+func TestUpgradeMovesNoAddressToItsPod(t *testing.T) {
+	f := newFollowing(t)
+	f.all(func(p *node) { p.SetClaims(claimOf("n1", 3), f.now) })
+	f.pods("a@n3")
+	f.pass(time.Hour)
+	f.expect("an earlier version has chosen the owner")
+	f.restart("n1").Resume([]netip.Addr{vipAddr})
+	f.restart("n2")
+	f.restart("n3")
+	f.pass(0)
+	f.now = f.now.Add(cluster.Settling / 2)
+	f.pass(time.Hour)
+	f.expect("all speakers restart at once")
+	f.pods("b@n3")
+	f.expect("the pod is replaced", "n3 PodElsewhere")
+}
+
+func TestAddressReturnsToItsPodAfterAFault(t *testing.T) {
+	f := newFollowing(t)
+	f.cordon("n2")
+	f.pods("a@n3")
+	all := f.ring
+	f.ring = all[:2]
+	f.pass(time.Minute)
+	f.expect("the pod's node dies", "n1 NotAlive")
+	f.restart("n3").SetClaims([]election.Claim{f.planners["n1"].claim(vipAddr)}, f.now)
+	f.ring, all[2].Health.ServicePathDown = all, true
+	f.pass(time.Hour)
+	f.expect("it is back, and does not serve yet")
+	all[2].Health.ServicePathDown = false
+	f.pass(0)
+	f.expect("it serves", "n3 PodElsewhere")
+}
+
+func TestWhatKeepsAnAddressFromFollowingItsPods(t *testing.T) {
+	const prefersN1 = "{preferredNodeSelectors: [{weight: 1, preference: {matchLabels: {kubernetes.io/hostname: n1}}}]}"
+	udp := []corev1.ServicePort{{Port: 53, Protocol: corev1.ProtocolUDP}}
+	for story, c := range map[string]struct {
+		prepare func(*following, *corev1.ServiceSpec)
+		follows bool
+	}{
+		"followPods is false":      {prepare: func(f *following, _ *corev1.ServiceSpec) { f.advertise("{followPods: false}") }},
+		"the owner is preferred":   {prepare: func(f *following, _ *corev1.ServiceSpec) { f.advertise(prefersN1) }},
+		"the owner does not steer": {prepare: func(f *following, _ *corev1.ServiceSpec) { f.ring[0].Health.Steers = false }},
+		"the heir does not steer":  {prepare: func(f *following, _ *corev1.ServiceSpec) { f.ring[1].Health.Steers = false }},
+		"the two share no subnet": {prepare: func(f *following, _ *corev1.ServiceSpec) {
+			f.advertise("{interfaces: [eth0]}")
+			f.ring[1].Health.Interfaces = []network.Interface{on("eth0", "198.51.100.0/24")}
+		}},
+		"clients are bound to pods":  {prepare: func(_ *following, s *corev1.ServiceSpec) { s.SessionAffinity = "ClientIP" }},
+		"the heir would serve alone": {prepare: func(_ *following, s *corev1.ServiceSpec) { s.TrafficDistribution = new("PreferSameNode") }},
+		"there are UDP flows":        {prepare: func(f *following, s *corev1.ServiceSpec) { s.Ports, f.flows = udp, true }},
+		"a UDP port has no flows":    {prepare: func(_ *following, s *corev1.ServiceSpec) { s.Ports = udp }, follows: true},
+		"flows do not depend on the owner": {follows: true, prepare: func(f *following, s *corev1.ServiceSpec) {
+			f.advertise("{distribution: AllNodes}")
+			s.Ports, f.flows = udp, true
+		}},
+	} {
+		f := newFollowing(t)
+		f.pods("a@n1")
+		c.prepare(f, &f.services[0].Spec)
+		f.pods("b@n2", "c@n2")
+		if f.pass(10 * time.Minute); len(f.moves) > 0 != c.follows {
+			t.Errorf("%s: the moves are %q", story, f.moves)
+		}
+	}
+}
+
+func TestNewOwnerHasAPodAlsoWithoutSteering(t *testing.T) {
+	for _, node := range []string{"n1", "n2", "n3"} {
+		f := newFollowing(t)
+		for i := range f.ring {
+			f.ring[i].Health.Steers = false
+		}
+		if f.pods("a@" + node); f.owners(t)[node] != 1 {
+			t.Errorf("the pod is on %s, and the owner is %v", node, f.owners(t))
+		}
+	}
+}
+
+func TestFlappingPodsDoNotDragTheirAddressAlong(t *testing.T) {
+	for _, c := range []struct {
+		even, odd string // the pods in these seconds
+		moves     int
+	}{
+		{"a@n1", "a@n1?", 0},
+		{"a@n1 b@n2", "a@n1? b@n2", 0},
+		{"a@n1 b@n2?", "a@n1? b@n2", 0},
+		{"a@n1? b@n2", "a@n1? b@n2", 1},
+		{"a@n1", "b@n2", mostMoves},
+	} {
+		f := newFollowing(t)
+		f.pods("a@n1")
+		for second := range 300 {
+			f.pods(strings.Fields([]string{c.even, c.odd}[second%2])...)
+			f.pass(time.Second)
+		}
+		if len(f.moves) != c.moves {
+			t.Errorf("%s and %s take turns: the moves are %q, want %d", c.even, c.odd, f.moves, c.moves)
+		}
+		f.pods("c@n3")
+		if f.pass(movesTime); f.owners(t)["n3"] != 1 {
+			t.Errorf("%s and %s have taken turns: the address stays at %v", c.even, c.odd, f.owners(t))
+		}
+	}
+}
+
+func TestNodesThatDisagreeAboutPodsMoveOnlyForFaults(t *testing.T) {
+	f := newFollowing(t)
+	f.pods("a@n1")
+	for node, pod := range map[string]string{"n1": "b@n2", "n2": "c@n3", "n3": "b@n2"} {
+		f.planners[node].SetService(key("shop"), clustertest.WithPods(f.services[0], pod))
+	}
+	f.pass(time.Minute)
+	f.expect("each sees the pod on another node")
+	f.ring[0].Health.Draining = true
+	f.pass(0)
+	f.now = f.now.Add(patience)
+	if f.pass(0); f.owners(t)["n1"] > 0 {
+		t.Error("n1 is drained, and keeps the address")
+	}
+}
+
+func TestOwnersAreSpreadOverNodesWithNewPods(t *testing.T) {
+	f := newFollowing(t)
+	for i := range 11 {
+		f.services = append(f.services, plannertest.Service(fmt.Sprint("s", i), "Cluster", fmt.Sprint("192.0.2.", 101+i)))
+	}
+	f.pods("a@n1", "b@n3?")
+	f.pods("a@n1", "b@n3")
+	if f.pass(time.Hour); !maps.Equal(f.owners(t), map[string]int{"n1": 7, "n3": 5}) || len(f.moves) != 5 {
+		t.Errorf("the second pod is ready: the owners are %v, after the moves %q", f.owners(t), f.moves)
+	}
+	all := f.ring
+	f.ring = all[:2]
+	f.pods("a@n1", "b@n3?")
+	f.ring, f.moves = all, nil
+	f.pods("a@n1", "b@n3")
+	f.pass(time.Hour)
+	f.expect("a node returns with the same pod")
+	f.advertise("{distribution: AllNodes}")
+	if f.pass(3 * unevenTime); f.owners(t)["n3"] != 5 {
+		t.Errorf("all nodes serve, and the owners are %v", f.owners(t))
+	}
+}
+
+func TestAddressesOfOneServiceSeparateAgain(t *testing.T) {
+	for _, lost := range []int{0, 1} {
+		for policy, pods := range map[corev1.ServiceExternalTrafficPolicy]string{"Local": "a@n1 b@n2", "Cluster": "a@n1"} {
+			f := newFollowing(t)
+			f.cordon("n3")
+			f.services[0] = plannertest.Service("shop", policy, vip, vipAddr.Next().String())
+			earlier := append(claimOf("n1", 3), election.Claim{Addr: vipAddr.Next(), Node: "n2", Epoch: 3})
+			f.all(func(p *node) { p.SetClaims(earlier, f.now) })
+			f.pods(strings.Fields(pods)...)
+			all := f.ring
+			f.ring = slices.Delete(slices.Clone(all), lost, lost+1)
+			f.pass(time.Hour)
+			f.ring, f.moves = all, nil
+			f.pass(3 * unevenTime)
+			f.expect(string(policy), all[lost].Node+" Rebalanced")
+		}
+	}
+}

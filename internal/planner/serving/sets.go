@@ -1,0 +1,119 @@
+package serving
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/election"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// SetOf returns the nodes that serve an address together: of those that could own it or announce it by BGP, the ones that serve it best.
+// The set is empty if this node serves the connections that reach it.
+func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) (set steering.Set) {
+	if !s.cluster.AllNodes(addr) {
+		return s.awayFromCordon(addr, settled)
+	}
+	for _, c := range s.best(addr, func(node string) bool { return settled[node] }) {
+		node := steering.Node{Name: c.Node}
+		for _, key := range s.cluster.Holders[addr] {
+			node.Weight += s.cluster.Services[key].Of(addr).Nodes[c.Node] // 0 if any node can serve the address
+		}
+		set.Nodes = append(set.Nodes, node)
+	}
+	set.ByClient = s.cluster.PodsOf(addr).Affinity
+	if safest := s.safest(addr, set.Nodes); !slices.Equal(safest, set.Nodes) {
+		set.TCP = safest
+	}
+	return set
+}
+
+// awayFromCordon returns the set with which this node passes on new TCP connections from routers while it is cordoned. It keeps its
+// routes, because their withdrawal would move the UDP flows of all nodes.
+func (s *Planner) awayFromCordon(addr netip.Addr, settled map[string]bool) steering.Set {
+	self := s.cluster.Self
+	announces := func(node string) bool {
+		c, _ := s.cluster.Router(addr, node)
+		return settled[node] && c.Unfit() == election.Fit
+	}
+	if !s.cluster.Nodes[self].Cordoned || !s.cluster.HasPeer(self) || !announces(self) {
+		return steering.Set{}
+	}
+	var all []steering.Node
+	for _, c := range s.best(addr, announces) {
+		all = append(all, steering.Node{Name: c.Node})
+	}
+	safest := s.safest(addr, all)
+	isSelf := func(n steering.Node) bool { return n.Name == self }
+	if !slices.ContainsFunc(all, isSelf) || slices.ContainsFunc(safest, isSelf) {
+		return steering.Set{}
+	}
+	return steering.Set{Nodes: []steering.Node{{Name: self, Weight: 1}}, TCP: safest}
+}
+
+// safest returns those of some nodes whose connections are least likely to end before their pod: the nodes with pods, and of
+// these the ones without a cordon. With session affinity it returns all, because each change would give clients another pod.
+func (s *Planner) safest(addr netip.Addr, all []steering.Node) []steering.Node {
+	pods := s.cluster.PodsOf(addr)
+	if s.cluster.ReachOf(addr) != cluster.ReachAll || pods.Affinity {
+		return all
+	}
+	endpoints := map[string]int{}
+	if s.cluster.FollowsPods(addr) {
+		for _, node := range pods.Used {
+			endpoints[node]++
+		}
+	}
+	nodes, havePods := prefer(all, func(node string) bool { return endpoints[node] > 0 })
+	if havePods && pods.SameNode { // each node serves only its own pods, so a cordon adds no risk
+		return weighted(nodes, func(node string) int { return endpoints[node] })
+	}
+	nodes, _ = prefer(nodes, func(node string) bool { return !s.cluster.Nodes[node].Cordoned })
+	if len(nodes) == len(all) {
+		return all
+	}
+	return weighted(nodes, func(string) int { return 1 }) // see steering.BucketsOf
+}
+
+// prefer returns the nodes that have a property, or all if none has it.
+func prefer(all []steering.Node, has func(node string) bool) (nodes []steering.Node, found bool) {
+	nodes = slices.DeleteFunc(slices.Clone(all), func(n steering.Node) bool { return !has(n.Name) })
+	if len(nodes) == 0 {
+		return all, false
+	}
+	return nodes, true
+}
+
+func weighted(nodes []steering.Node, weight func(node string) int) (out []steering.Node) {
+	for _, n := range nodes {
+		out = append(out, steering.Node{Name: n.Name, Weight: weight(n.Name)})
+	}
+	return out
+}
+
+// best returns the members that serve an address best, of those that may.
+func (s *Planner) best(addr netip.Addr, may func(node string) bool) (out []election.Candidate) {
+	best := 0
+	for name := range s.cluster.Members {
+		if !may(name) {
+			continue
+		}
+		c := s.cluster.Server(addr, name)
+		if !s.kernels[name].restart.IsZero() { // its new speaker has no BGP session at first
+			c.Reachable = c.Reachable || s.cluster.HasPeer(name)
+		}
+		if c.Unfit() != election.Fit {
+			continue
+		}
+		switch standing := c.Faults(); {
+		case len(out) == 0 || standing < best:
+			out, best = append(out[:0], c), standing
+		case standing == best:
+			out = append(out, c)
+		}
+	}
+	slices.SortFunc(out, func(x, y election.Candidate) int { return cmp.Compare(x.Node, y.Node) })
+	return out
+}

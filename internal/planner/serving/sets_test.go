@@ -1,0 +1,105 @@
+package serving
+
+import (
+	"fmt"
+	"net/netip"
+	"reflect"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"heraldlb.io/herald/internal/cluster/clustertest"
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/planner/plannertest"
+)
+
+// steeringNodes returns the planner of the first of three nodes that steer, and have a router.
+func steeringNodes(t *testing.T, advertisement, cordoned string) speaker {
+	p, n1, n2, n3 := threeNodes(t)
+	n1.Health.Steers, n2.Health.Steers, n3.Health.Steers = true, true, true
+	p.SetMembers([]network.Member{n1, n2, n3})
+	p.SetConfig(plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}", advertisement,
+		"BGPPeer router {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512}"))
+	nodes := []*corev1.Node{readyNode("n1"), readyNode("n2"), readyNode("n3")}
+	for _, n := range nodes {
+		n.Spec.Unschedulable = n.Name == cordoned
+	}
+	p.SetNodes(nodeFacts(nodes...))
+	return p
+}
+
+func TestNodesWithPodsServeTCP(t *testing.T) {
+	const all = "[{n1 0} {n2 0} {n3 0}]"
+	sameNode := corev1.ServiceSpec{TrafficDistribution: new(corev1.ServiceTrafficDistributionPreferSameNode)}
+	for _, c := range []struct {
+		story, pods, cordoned, setting string
+		spec                           corev1.ServiceSpec
+		want                           string
+	}{
+		{story: "kube-proxy spreads the connections", pods: "a@n1 b@n1 c@n2 d@n3?", want: "[{n1 1} {n2 1}]"},
+		{story: "each node keeps them", pods: "a@n1 b@n1 c@n2 d@n3!", spec: sameNode, want: "[{n1 2} {n2 1}]"},
+		{story: "the last pod terminates", pods: "a@n3!", want: "[{n3 1}]"},
+		{story: "the pod's node has no speaker", pods: "a@n9", want: all},
+		{story: "a cordoned node would forward", pods: "a@n1 b@n2", cordoned: "n1", want: "[{n2 1}]"},
+		{story: "it has the only pod", pods: "a@n1", cordoned: "n1", want: "[{n1 1}]"},
+		{story: "it serves only its own pod", pods: "a@n1 b@n2", cordoned: "n1", spec: sameNode, want: "[{n1 1} {n2 1}]"},
+		{story: "pods do not matter", pods: "a@n1", setting: "followPods: false", want: all},
+		{story: "clients are bound to pods", pods: "a@n1 b@n2", spec: corev1.ServiceSpec{SessionAffinity: "ClientIP"}, want: all},
+	} {
+		for _, kind := range []string{"L2Advertisement", "BGPAdvertisement"} {
+			p := steeringNodes(t, kind+" all {distribution: AllNodes, "+c.setting+"}", c.cordoned)
+			svc := plannertest.Service("shop", "Cluster", vip)
+			svc.Spec.TrafficDistribution, svc.Spec.SessionAffinity = c.spec.TrafficDistribution, c.spec.SessionAffinity
+			p.SetService(shop, clustertest.WithPods(svc, strings.Fields(c.pods)...))
+			table, _ := p.Update(epoch)
+			set := table.Sets[table.Addresses[vipAddr]]
+			if fmt.Sprint(set.ForTCP()) != c.want || fmt.Sprint(set.Nodes) != all {
+				t.Errorf("%s, %s: %v serve TCP, want %s; %v serve UDP, want all", c.story, kind, set.ForTCP(), c.want, set.Nodes)
+			}
+		}
+	}
+}
+
+func TestCordonedNextHopPassesOnNewConnections(t *testing.T) {
+	for _, c := range []struct {
+		story, pods, cordoned string
+		policy                corev1.ServiceExternalTrafficPolicy
+		want                  string // the nodes for UDP and for TCP
+	}{
+		{"the pod is elsewhere", "a@n3", "n1", "Cluster", "[{n1 1}] [{n3 1}]"},
+		{"the pod is here", "a@n1", "n1", "Cluster", "[] []"},
+		{"connections stay with its own pod", "a@n1 b@n3", "n1", "Local", "[] []"},
+		{"another node is cordoned", "a@n3", "n2", "Cluster", "[] []"},
+	} {
+		p := steeringNodes(t, "BGPAdvertisement all {}", c.cordoned)
+		p.SetService(shop, clustertest.WithPods(plannertest.Service("shop", c.policy, vip), strings.Fields(c.pods)...))
+		table, _ := p.Update(epoch)
+		if set := table.Sets[table.Addresses[vipAddr]]; fmt.Sprint(set.Nodes, set.TCP) != c.want {
+			t.Errorf("%s: n1 has the set %v, want %s", c.story, set, c.want)
+		}
+	}
+}
+
+func TestTableIsCurrentOnlyIfAnUpdateWouldNotChangeIt(t *testing.T) {
+	for _, advertisement := range []string{"L2Advertisement a {}", "L2Advertisement a {distribution: AllNodes}", "BGPAdvertisement a {}"} {
+		p, spared := steeringNodes(t, advertisement, ""), 0
+		table, _ := p.Update(epoch)
+		for _, policy := range []corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"} {
+			for _, pods := range []string{"a@n1", "b@n1", "b@n1 c@n2", "b@n1? c@n2", "", "d@n3"} {
+				p.SetService(shop, clustertest.WithPods(plannertest.Service("shop", policy, vip), strings.Fields(pods)...))
+				current := p.IsCurrent(table, map[netip.Addr]struct{}{vipAddr: {}}, epoch)
+				next, _ := p.Update(epoch)
+				if current && !reflect.DeepEqual(table, next) {
+					t.Errorf("%s, policy %s, pods %q: the table counts as current, and changes", advertisement, policy, pods)
+				}
+				if table = next; current {
+					spared++
+				}
+			}
+		}
+		if spared == 0 {
+			t.Errorf("%s: each change needs an update", advertisement)
+		}
+	}
+}

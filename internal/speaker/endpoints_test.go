@@ -1,0 +1,127 @@
+package speaker
+
+import (
+	"fmt"
+	"net/netip"
+	"runtime"
+	"testing"
+
+	"github.com/go-kit/log"
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/cluster/clustertest"
+	"heraldlb.io/herald/internal/gossip"
+	"heraldlb.io/herald/internal/layer2"
+	"heraldlb.io/herald/internal/planner/plannertest"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// podLoop is the loop of n1, which owns the address of the Service shop. n2 owns those of all other Services. Both steer.
+type podLoop struct {
+	*Loop
+	source    *Given
+	container *fakeSteering
+	shop      *corev1.Service
+}
+
+var shopAddress = netip.MustParseAddr("10.0.0.1")
+
+func newPodLoop(t testing.TB, services int) podLoop {
+	p := podLoop{source: NewGiven(), container: &fakeSteering{status: steers}}
+	n2 := plannertest.Alive("n2", plannertest.On("eth0", "192.0.2.0/24"))
+	n2.Health.Steers = true
+	ring := &fakeRing{self: "n1", others: []gossip.Member{n2}}
+	news := cluster.News{
+		Config:   plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [10.0.0.0/16]}", "L2Advertisement all {interfaces: [eth0]}"),
+		Nodes:    nodesOf(readyNode("n1", "192.0.2.11"), readyNode("n2", "192.0.2.12")),
+		Services: map[types.NamespacedName]cluster.Service{},
+	}
+	add := func(name string, addr netip.Addr, node string) *corev1.Service {
+		svc := plannertest.Service(name, corev1.ServiceExternalTrafficPolicyCluster, addr.String())
+		svc.Spec.Ports = []corev1.ServicePort{{Port: 80}, {Port: 80, Protocol: corev1.ProtocolUDP}}
+		news.Services[key(name)] = clustertest.WithPods(svc, "a@"+node)
+		ring.heard = append(ring.heard, gossip.Claim{Addr: addr, Node: node, Epoch: 3})
+		return svc
+	}
+	p.shop = add("shop", shopAddress, "n1")
+	for addr := shopAddress.Next(); len(news.Services) < services; addr = addr.Next() {
+		add(addr.String(), addr, "n2")
+	}
+	p.source.Give(news)
+	p.Loop = New(Config{
+		Node: "n1", Cluster: p.source, Ring: ring, Layer2: &fakeDriver{announced: map[netip.Addr]layer2.Scope{}}, Events: silentEvents{},
+		Gossip: netip.MustParseAddrPort("192.0.2.11:7947"), Logger: log.NewNopLogger(), Registerer: prometheus.NewRegistry(),
+	})
+	prober := &fakeReach{}
+	p.SteerBy(p.container)
+	p.TryAddresses(prober)
+	p.step()
+	if p.step(); len(prober.wish) != services-1 || len(p.container.table.Addresses) != services {
+		t.Fatalf("of %d addresses, %d are tried and %d steered", services, len(prober.wish), len(p.container.table.Addresses))
+	}
+	return p
+}
+
+// pods replaces the pods of shop; see clustertest.WithPods.
+func (p podLoop) pods(pods ...string) {
+	p.source.Give(cluster.News{Services: map[types.NamespacedName]cluster.Service{key("shop"): clustertest.WithPods(p.shop, pods...)}})
+	p.step()
+}
+
+func (p podLoop) scaleUpAndDown() {
+	p.pods("a@n1", "b@n2")
+	p.pods("a@n1")
+}
+
+func TestAddressStaysWhileALivingPodHasUDPFlows(t *testing.T) {
+	p := newPodLoop(t, 1)
+	flowsToA := steering.Load{Flows: map[netip.Addr][]netip.Addr{shopAddress: {clustertest.PodAddress("a")}}}
+	for _, step := range []struct {
+		story            string
+		pods             []string
+		counted          bool
+		counts, reported bool
+	}{
+		{"the pod is here", []string{"a@n1"}, false, false, false},
+		{"it is replaced, and the flows are not known", []string{"a@n1!", "b@n2"}, false, true, false},
+		{"the old pod has some", []string{"a@n1!", "b@n2"}, true, true, false},
+		{"it is gone", []string{"b@n2"}, true, true, true},
+	} {
+		if p.container.status.Counted = step.counted; step.counted {
+			p.container.status.Load = flowsToA
+		}
+		if p.pods(step.pods...); p.container.counts != step.counts || len(p.health.Misplaced) > 0 != step.reported {
+			t.Errorf("%s: the container counts: %t; misplaced are %v", step.story, p.container.counts, p.health.Misplaced)
+		}
+	}
+}
+
+// Allocated bytes stand for the cost, because times vary.
+func TestCostOfAChangeOfEndpointsDoesNotGrowWithOtherServices(t *testing.T) {
+	allocated := func(services int) uint64 {
+		p := newPodLoop(t, services)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range 200 {
+			p.scaleUpAndDown()
+		}
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	if few, many := allocated(200), allocated(2000); many > 2*few {
+		t.Errorf("the changes allocate %d bytes among 200 Services, and %d among 2,000", few, many)
+	}
+}
+
+func BenchmarkEndpointsChange(b *testing.B) {
+	for _, services := range []int{200, 2000} {
+		b.Run(fmt.Sprint("services=", services), func(b *testing.B) {
+			for p := newPodLoop(b, services); b.Loop(); {
+				p.scaleUpAndDown()
+			}
+		})
+	}
+}
