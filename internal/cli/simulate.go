@@ -109,6 +109,9 @@ func (a *app) simulation(w io.Writer, s report.Simulation) {
 	}
 	rerouted(w, s.Routers, "announced by BGP from", "from")
 	rerouted(w, s.Connections, "new connections served by", "by")
+	for _, c := range s.Serving {
+		fmt.Fprintf(w, "Node %s. To wait for them: heraldctl drain %s --wait\n", c, c.Node)
+	}
 	for _, e := range s.Egress {
 		fmt.Fprintf(w, "Connections out of the cluster end for the pods of Service %s on node %s.\n", e.Service, e.Node)
 	}

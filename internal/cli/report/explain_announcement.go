@@ -16,8 +16,8 @@ import (
 
 // announcement checks the steps from each address to the nodes that receive its traffic.
 func (e *explainer) announcement(held []service.Held) {
-	outlooks := map[netip.Addr]planner.Outlook{}
-	for _, o := range planner.Survey(e.scene(e.config)) {
+	scene, outlooks := e.scene(e.config), map[netip.Addr]planner.Outlook{}
+	for _, o := range planner.Survey(scene) {
 		outlooks[o.Addr] = o
 	}
 	for _, h := range held {
@@ -36,6 +36,7 @@ func (e *explainer) announcement(held []service.Held) {
 			}
 		}
 		e.connections(o)
+		e.dependence(scene, o)
 		e.currentAnnouncements(h.Addr)
 		e.clients(h.Addr)
 		e.nodeFaults(h.Addr)
@@ -156,52 +157,6 @@ func (e *explainer) routers(o planner.Outlook) {
 		step.Verdict, advice = VerdictWarning, "check why a session is not established: heraldctl peers"
 	}
 	e.step(step, advice)
-}
-
-// connections describes which nodes serve connections if an advertisement distributes them to all nodes.
-func (e *explainer) connections(o planner.Outlook) {
-	step := Step{Title: "Connections", Address: o.Addr.String(), Verdict: VerdictOK, Text: "distributed to " + Count(len(o.Serving), "node")}
-	if !o.AllNodes {
-		e.breakingConnections(o.Addr)
-		return
-	}
-	if e.skip(step, sceneInputs...) {
-		return
-	}
-	all := 0
-	for _, n := range o.Serving {
-		all += max(n.Weight, 1)
-	}
-	for _, n := range o.Serving {
-		step.Evidence = append(step.Evidence, fmt.Sprintf("%s: about %d %%", n.Name, 100*max(n.Weight, 1)/all))
-	}
-	advice := ""
-	if len(o.Serving) == 0 {
-		step.Verdict, step.Text = VerdictWarning, "distribution is AllNodes, but no node can distribute connections: each serves what reaches it"
-		advice = problem.NotSteering.Remedy
-		for _, sp := range e.speakers {
-			advice = cmp.Or(sp.remedy(problem.NotSteering), advice)
-		}
-	}
-	e.step(step, advice)
-}
-
-// breakingConnections names the announcing nodes that cannot steer. That needs attention only with distribution AllNodes, where
-// the Speaker has the condition NotSteering.
-func (e *explainer) breakingConnections(addr netip.Addr) {
-	step := Step{Title: "Connections", Address: addr.String(), Verdict: VerdictOK}
-	for _, sp := range e.Speakers {
-		switch f := sp.Status.Features; {
-		case f == nil || !e.owns(sp.Name, addr):
-		case f.Steering.Reason == v1beta1.ReasonPeerNotAnswering:
-			step.add(fmt.Sprintf("can break when they move to node %s: %s", sp.Name, f.Steering.Message))
-		case f.Steering.State == v1beta1.FeatureUnavailable:
-			step.add(fmt.Sprintf("break when they move, because node %s does not steer: %s", sp.Name, f.Steering.Message))
-		}
-	}
-	if step.Text != "" {
-		e.step(step)
-	}
 }
 
 // currentAnnouncements describes what the speakers report.

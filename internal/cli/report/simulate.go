@@ -42,6 +42,8 @@ type Simulation struct {
 	// Egress are pods on removed nodes that use addresses of Services for connections to the outside. These connections end.
 	Egress  []NodeEgress `json:"egress"`
 	Refused []Finding    `json:"refused"` // objects that would not be accepted completely
+	// Serving are those of the drained and removed nodes that report connections, because they are cordoned or drained already.
+	Serving []NodeConnections `json:"serving,omitempty"`
 }
 
 // Move is an address that moves between nodes. From or To is empty if no node announces it.
@@ -120,6 +122,8 @@ func Simulate(s *Snapshot, c Change) Simulation {
 			out.Egress = append(out.Egress, e)
 		}
 	}
+	stops := func(sp Speaker) bool { return slices.Contains(c.Drain, sp.Node) || slices.Contains(c.Without, sp.Node) }
+	out.Serving = stillServing(keep(Speakers(s), stops))
 	for name, n := range scene.Nodes {
 		n.Draining = n.Draining || slices.Contains(c.Drain, name)
 		scene.Nodes[name] = n

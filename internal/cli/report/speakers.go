@@ -35,7 +35,8 @@ type Speaker struct {
 	Message     string `json:"message,omitempty"`
 	Version     string `json:"version,omitempty"`
 	Draining    bool   `json:"draining,omitempty"`
-	Connections int32  `json:"connections,omitempty"` // that a draining node still serves
+	Cordoned    bool   `json:"cordoned,omitempty"`
+	Connections int32  `json:"connections,omitempty"` // that a draining or cordoned node still serves
 	Observing   bool   `json:"observing,omitempty"`   // it runs with --observe
 	// ServicePath is the status of the condition ServicePathHealthy.
 	ServicePath metav1.ConditionStatus `json:"servicePath,omitempty"`
@@ -61,6 +62,26 @@ type Speaker struct {
 }
 
 func (sp Speaker) object() object { return object{kind: problem.KindSpeaker, name: sp.Node} }
+
+// StillServes reports whether a drained or cordoned node has connections. The last count of a node that has stopped means nothing.
+func (sp Speaker) StillServes() bool { return sp.Connections > 0 && sp.State == SpeakerReady }
+
+// NodeConnections is how many connections a drained or cordoned node still serves.
+type NodeConnections struct {
+	Node        string `json:"node"`
+	Connections int32  `json:"connections"`
+}
+
+func (c NodeConnections) String() string {
+	return fmt.Sprintf("%s still serves %s, which would end with it", c.Node, Count(int(c.Connections), "connection"))
+}
+
+func stillServing(all []Speaker) (out []NodeConnections) {
+	for _, sp := range keep(all, Speaker.StillServes) {
+		out = append(out, NodeConnections{sp.Node, sp.Connections})
+	}
+	return out
+}
 
 // remedy returns what to do about a problem that the node has measured, or "" if it does not have it.
 func (sp Speaker) remedy(p problem.Problem) string {
@@ -89,6 +110,10 @@ func Speakers(s *Snapshot) []Speaker {
 		}
 		addresses[a.Node][a.source.Addr] = struct{}{}
 	}
+	cordoned := map[string]bool{}
+	for _, n := range s.Nodes {
+		cordoned[n.Name] = n.Spec.Unschedulable
+	}
 	out, known, excluded := []Speaker{}, map[string]bool{}, nodesWithoutSpeaker(s)
 	for i := range s.Speakers {
 		sp := &s.Speakers[i]
@@ -98,6 +123,7 @@ func Speakers(s *Snapshot) []Speaker {
 		}
 		one := speakerOf(sp)
 		one.Unreachable, one.Addresses = unreachable[sp.Name], len(addresses[sp.Name])
+		one.Cordoned = cordoned[sp.Name]
 		one.Members, one.Missing = membership(sp)
 		one.Missing = slices.DeleteFunc(slices.Clone(one.Missing), func(node string) bool { return excluded[node] })
 		if dead[sp.Name] {
@@ -196,9 +222,11 @@ func SpeakerTable(all []Speaker) Table {
 		}
 		if sp.Draining {
 			state = Cell{state.Text + ",Draining", Warn}
-			if sp.Connections > 0 {
-				state.Text += fmt.Sprintf(" (%s)", Count(int(sp.Connections), "connection"))
-			}
+		} else if sp.Cordoned {
+			state.Text += ",Cordoned"
+		}
+		if sp.StillServes() {
+			state.Text += fmt.Sprintf(" (%s)", Count(int(sp.Connections), "connection"))
 		}
 		if sp.Observing {
 			state = Cell{state.Text + ",Observing", Warn}

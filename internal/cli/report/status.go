@@ -131,6 +131,9 @@ func (st Status) Summary() [][]Cell {
 		tone = Bad
 	}
 	add("Speakers", speakers, tone, InputSpeakers)
+	for _, c := range stillServing(st.Speakers) {
+		add("Maintenance", "node "+c.String(), Plain, "")
+	}
 
 	addressed, announced := "%d, %d with their addresses", ", %d announced"
 	if c.Observing {

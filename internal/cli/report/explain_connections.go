@@ -1,0 +1,133 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/election"
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/planner"
+	"heraldlb.io/herald/internal/problem"
+	"heraldlb.io/herald/internal/text"
+)
+
+// connections describes which nodes serve connections if an advertisement distributes them to all nodes.
+func (e *explainer) connections(o planner.Outlook) {
+	step := Step{Title: "Connections", Address: o.Addr.String(), Verdict: VerdictOK, Text: "distributed to " + Count(len(o.Serving), "node")}
+	if !o.AllNodes {
+		e.breakingConnections(o.Addr)
+		return
+	}
+	if e.skip(step, sceneInputs...) {
+		return
+	}
+	all := 0
+	for _, n := range o.Serving {
+		all += max(n.Weight, 1)
+	}
+	for _, n := range o.Serving {
+		step.Evidence = append(step.Evidence, fmt.Sprintf("%s: about %d %%", n.Name, 100*max(n.Weight, 1)/all))
+	}
+	advice := ""
+	if len(o.Serving) == 0 {
+		step.Verdict, step.Text = VerdictWarning, "distribution is AllNodes, but no node can distribute connections: each serves what reaches it"
+		advice = problem.NotSteering.Remedy
+		for _, sp := range e.speakers {
+			advice = cmp.Or(sp.remedy(problem.NotSteering), advice)
+		}
+	}
+	e.step(step, advice)
+}
+
+// breakingConnections names the announcing nodes that cannot steer. That needs attention only with distribution AllNodes, where
+// the Speaker has the condition NotSteering.
+func (e *explainer) breakingConnections(addr netip.Addr) {
+	step := Step{Title: "Connections", Address: addr.String(), Verdict: VerdictOK}
+	for _, sp := range e.Speakers {
+		switch f := sp.Status.Features; {
+		case f == nil || !e.owns(sp.Name, addr):
+		case f.Steering.Reason == v1beta1.ReasonPeerNotAnswering:
+			step.add(fmt.Sprintf("can break when they move to node %s: %s", sp.Name, f.Steering.Message))
+		case f.Steering.State == v1beta1.FeatureUnavailable:
+			step.add(fmt.Sprintf("break when they move, because node %s does not steer: %s", sp.Name, f.Steering.Message))
+		}
+	}
+	if step.Text != "" {
+		e.step(step)
+	}
+}
+
+// dependence describes with which nodes a new connection would end, and how to leave only that of its pod.
+func (e *explainer) dependence(scene planner.Scene, o planner.Outlook) {
+	svc, serving := scene.Services[e.key], nodesWithNewConnections(o)
+	backends := svc.Of(o.Addr)
+	pods := slices.Compact(slices.Clone(backends.Used))
+	if e.unknown(sceneInputs) != "" || len(serving) == 0 || len(pods)+len(backends.Nodes) == 0 {
+		return
+	}
+	forwarding := serving // to pods on other nodes
+	if len(pods) == 1 || svc.SameNode {
+		forwarding = difference(serving, pods)
+	}
+	step := Step{Title: "Dependencies", Address: o.Addr.String(), Verdict: VerdictOK, Text: "only the node of a connection's pod"}
+	if backends.Anywhere && len(forwarding) > 0 {
+		step.Text = "the node of a connection's pod, and the one that forwards it there: " + text.First(forwarding, 5)
+		step.add("to leave only the pod's node, " + withoutForwarding(scene, o, svc, pods))
+	}
+	e.step(step)
+}
+
+// nodesWithNewConnections returns the nodes whose kube-proxy chooses the pods for an address; sorted.
+func nodesWithNewConnections(o planner.Outlook) []string {
+	if len(o.Serving) > 0 {
+		return servingNodes(o)
+	}
+	nodes := announcingToRouters(o)
+	if o.Owner != "" {
+		nodes = append(nodes, o.Owner)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// withoutForwarding returns what to do so that connections to a Service with policy Cluster are served by the nodes of their pods.
+func withoutForwarding(scene planner.Scene, o planner.Outlook, svc cluster.Service, pods []string) string {
+	const local = "set externalTrafficPolicy: Local in the Service"
+	eligible := announcingToRouters(o)
+	for _, v := range o.Verdicts {
+		if !v.Reason.Unfit() && v.Reason != election.Draining {
+			eligible = append(eligible, v.Node)
+		}
+	}
+	allSteer := !slices.ContainsFunc(scene.Members, func(m network.Member) bool { return !m.Health.Steers })
+	onlyOwnerServes := !o.AllNodes && len(o.BGP) == 0
+	switch others := difference(pods, eligible); {
+	case len(others) > 0:
+		return "run the pods on nodes that can announce the address, and not on " + text.First(others, 5)
+	case len(o.Services) > 1:
+		return "give the Service an address of its own, or run the pods of all Services at this address on one node"
+	case !allSteer:
+		return local
+	case onlyOwnerServes && len(pods) == 1 && o.FollowsPods && scene.Stays(o.Addr, pods[0]) == election.Fit:
+		return fmt.Sprintf("run heraldctl move %s --to %s", o.Addr, pods[0])
+	}
+	var settings []string
+	if !o.FollowsPods {
+		settings = append(settings, "followPods: true in the advertisement")
+	}
+	if !o.AllNodes {
+		settings = append(settings, "distribution: AllNodes in the advertisement")
+	}
+	if len(pods) > 1 && !svc.SameNode {
+		settings = append(settings, "trafficDistribution: PreferSameNode in the Service")
+	}
+	if len(settings) == 0 || svc.Affinity {
+		return local
+	}
+	return "set " + strings.Join(settings, " and ")
+}

@@ -1,0 +1,70 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/service"
+)
+
+// Each step follows the advice of the one before, or undoes its effect.
+func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
+	const onlyPod = "only the node of a connection's pod"
+	s := routed("Established", "Established", "Established")
+	svc, lan := &s.Services[0], &v1beta1.L2Advertisement{ObjectMeta: metav1.ObjectMeta{Name: "lan"}}
+	svc.Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionTrue}}
+	s.Resources.BGPAdvertisements, s.Resources.L2Advertisements = nil, []*v1beta1.L2Advertisement{lan}
+	features := &v1beta1.Features{Steering: v1beta1.Feature{State: v1beta1.FeatureActive}}
+	for i := range s.Speakers {
+		s.Speakers[i].Status.Features = features
+		s.Speakers[i].Status.Interfaces = []v1beta1.SpeakerInterface{{Name: "eth0", ARP: true, Subnets: []string{"192.0.2.0/24"}}}
+	}
+	s.EndpointSlices[0].Endpoints = nil
+	addPod := func(node string) {
+		s.EndpointSlices[0].Endpoints = append(s.EndpointSlices[0].Endpoints, discoveryv1.Endpoint{NodeName: &node})
+	}
+	moveTo := func(node string) {
+		s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice(node, "0s 192.0.2.1 Owner L2")}
+	}
+	for _, step := range []struct {
+		do   func()
+		want string
+	}{
+		{func() { addPod("n2"); moveTo("n1") }, "forwards it there: n1 [to leave only the pod's node, run heraldctl move 192.0.2.1 --to n2]"},
+		{func() { moveTo("n2") }, onlyPod},
+		{func() { addPod("n3") }, "set distribution: AllNodes in the advertisement and trafficDistribution: PreferSameNode in the Service]"},
+		{func() { lan.Spec.Distribution = v1beta1.DistributionAllNodes }, "n2, n3 [to leave only the pod's node, set trafficDistribution"},
+		{func() { svc.Spec.TrafficDistribution = new("PreferSameNode") }, onlyPod},
+		{func() { lan.Spec.FollowPods = new(false) }, "n1 [to leave only the pod's node, set followPods: true in the advertisement]"},
+		{func() { features.Steering.State = v1beta1.FeatureOff; moveTo("n1") }, "set externalTrafficPolicy: Local"},
+		{func() { svc.Spec.ExternalTrafficPolicy = "Local" }, onlyPod},
+	} {
+		step.do()
+		copied := *s // a Snapshot remembers what it has computed
+		if got := fmt.Sprint(Explain(&copied, svc).Steps); !strings.Contains(got, step.want) {
+			t.Errorf("want %q in %s", step.want, got)
+		}
+	}
+}
+
+func TestConnectionsOfACordonedNodeAreShown(t *testing.T) {
+	s := routed("Established", "Established")
+	s.Nodes[0].Spec.Unschedulable, s.Speakers[0].Status.Connections = true, new(int32(50))
+	for command, got := range map[string]any{
+		"status":   state(s).Summary(),
+		"speakers": SpeakerTable(Speakers(s)).Rows,
+		"simulate": Simulate(s, Change{Drain: []string{"n1"}}).Serving,
+	} {
+		if !strings.Contains(fmt.Sprint(got), "50 connections") {
+			t.Errorf("%s shows %v", command, got)
+		}
+	}
+	if got := Simulate(s, Change{Drain: []string{"n2"}}).Serving; len(got) > 0 {
+		t.Errorf("another node is drained, and simulate shows %v", got)
+	}
+}
