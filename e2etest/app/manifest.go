@@ -62,6 +62,7 @@ type Service struct {
 	IPFamilyPolicy        string // default PreferDualStack
 	IPFamilies            []string
 	ExternalTrafficPolicy string // empty: the API server's default
+	TrafficDistribution   string
 	LoadBalancerClass     string
 	NodePort              int // of the http port; 0: allocated
 }

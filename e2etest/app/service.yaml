@@ -19,6 +19,9 @@ spec:
 {{- if .ExternalTrafficPolicy}}
   externalTrafficPolicy: {{json .ExternalTrafficPolicy}}
 {{- end}}
+{{- if .TrafficDistribution}}
+  trafficDistribution: {{json .TrafficDistribution}}
+{{- end}}
 {{- if .LoadBalancerClass}}
   loadBalancerClass: {{json .LoadBalancerClass}}
 {{- end}}

@@ -36,7 +36,7 @@ type target struct {
 	from    string
 	addr    netip.Addr
 	reused  []uint16 // source ports
-	flow    net.Conn // a UDP flow that lasts for the whole history
+	flow    net.Conn // a UDP flow that lasts for the whole history; unused with NoFlow
 }
 
 func (t target) String() string { return fmt.Sprintf("%s to %s", t.from, t.addr) }
@@ -110,17 +110,25 @@ func (cs *clients) connect(state plan.State) error {
 
 // hold opens a connection to a target and keeps it.
 func (cs *clients) hold(t target, use plan.Use, port uint16) error {
+	c, err := cs.openTo(t, use, port)
+	if err == nil {
+		cs.add(c)
+	}
+	return err
+}
+
+// openTo opens a connection to a target, and finds out which nodes it depends on.
+func (cs *clients) openTo(t target, use plan.Use, port uint16) (*connection, error) {
 	c, answer, err := open(cs.Context(), cs.lab.DialerFrom(t.from, port), netip.AddrPortFrom(t.addr, cs.serverPort(t, use)), use)
 	if err != nil {
-		return fmt.Errorf("%s: %w", t, err)
+		return nil, fmt.Errorf("%s: %w", t, err)
 	}
 	c.Service, c.PodNode, c.Node = t.service, answer.Node, answer.Node
 	c.port, c.name = port, fmt.Sprintf("%s from port %d", t, port)
 	if seen, err := netip.ParseAddrPort(answer.ClientAddress); err == nil && !t.service.Local {
 		c.Node = cs.nodeWith(seen.Addr()) // it has replaced the client's address with its own
 	}
-	cs.add(c)
-	return nil
+	return c, nil
 }
 
 func (cs *clients) serverPort(t target, use plan.Use) uint16 {
@@ -177,7 +185,9 @@ func (cs *clients) keepBusy() (stop func()) {
 			}
 			cs.mu.Unlock()
 			t := cs.targets[i%len(cs.targets)]
-			t.flow.Write([]byte("anybody there?")) // it fails while the address is unreachable
+			if !t.service.NoFlow {
+				t.flow.Write([]byte("anybody there?")) // it fails while the address is unreachable
+			}
 			running.Go(func() { cs.hold(t, plan.Fresh, cs.nextPort()) })
 			if err := cs.lab.InNet(t.from, func() error { return probe.StrayACK(t.addr, cs.nextPort(), app.HTTPPort) }); err != nil {
 				cs.Errorf("stray ACK from %s: %v", t, err)
@@ -217,6 +227,9 @@ func (cs *clients) try(ctx context.Context) failures {
 			once("tcp", 80, probe.HTTP)
 		}
 		once("udp", app.EchoPort, probe.Datagram)
+		if t.service.NoFlow {
+			continue
+		}
 		groups[t.addr].run(func() error {
 			t.flow.SetReadDeadline(deadline)
 			_, err := probe.Datagram(t.flow)

@@ -214,6 +214,9 @@ func serviceManifest(s plan.Service) []byte {
 	if s.Local {
 		svc.ExternalTrafficPolicy = "Local"
 	}
+	if s.SameNode {
+		svc.TrafficDistribution = corev1.ServiceTrafficDistributionPreferSameNode
+	}
 	if s.Egress {
 		svc.Annotations["heraldlb.io/egress"] = "Preferred"
 	}

@@ -19,6 +19,7 @@ const (
 	reset      symptom = "connections are reset"
 	corrupted  symptom = "connections deliver wrong data"
 	notServed  symptom = "new connections fail"
+	farFromPod symptom = "connections depend on a further node"
 	falseAlarm symptom = "false alarm"
 	unreported symptom = "a failure is not reported"
 	noisy      symptom = "the idle cluster is not quiet"
@@ -72,6 +73,7 @@ func (p *player) playStep(step plan.Step, last bool) {
 	stop := p.clients.keepBusy()
 	p.perform(step)
 	p.judgeConnections(step)
+	p.judgePlacement(step)
 	stop()
 	idle := glance
 	if last { // no later event would show what the speakers' next attempts cause

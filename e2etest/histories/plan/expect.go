@@ -85,18 +85,31 @@ func (s Step) survives(c Connection) bool {
 }
 
 // breaksNothing reports whether connections survive the step even if addresses move. The steering container promises that
-// for planned events, while the running nodes have no fault. It is also so if only the container fails, which is no event
-// at all without it.
+// for planned events and for other nodes that stop or start, while the running nodes have no fault. It is also so if only
+// the container fails, which is no event at all without it.
 func (s Step) breaksNothing() bool {
 	if !s.Before.Container || !s.After.Container {
 		return false
 	}
-	harmless := s.Planned() || s.Process == Steering && !s.Ends
-	return harmless && s.runningNodesAreSound()
+	harmless := s.Planned() || s.stops() || s.Process == Steering && !s.Ends
+	return harmless && s.Before.runningNodesAreSound()
 }
 
-func (s Step) runningNodesAreSound() bool {
-	return !slices.ContainsFunc(s.Before.Faults, func(f Event) bool { return f.Kind != Drain && !f.stops() })
+// FollowsPods reports whether only nodes with a pod may serve new connections to a Service, soon after the step.
+func (s Step) FollowsPods(svc Service) bool {
+	inService := func(node string) bool {
+		return !slices.ContainsFunc(s.After.Faults, func(f Event) bool { return f.on(node) })
+	}
+	steers := s.After.Container && len(s.cluster.SecondRack) == 0 && !s.cluster.Forwards
+	if svc.Local || !steers || !s.After.runningNodesAreSound() || !slices.ContainsFunc(s.After.Pods, inService) {
+		return false
+	}
+	return svc.AllNodes || !s.cluster.BGP && svc.NoFlow && !s.After.inherited
+}
+
+// IsNear reports whether a node with a pod serves a connection. With PreferSameNode, it must be that of its own pod.
+func (s Step) IsNear(c Connection) bool {
+	return c.Node == c.PodNode || !c.Service.SameNode && slices.Contains(s.After.Pods, c.Node)
 }
 
 // canPassOn reports whether the network lets all entry nodes of a connection pass its packets to its node.
@@ -111,7 +124,7 @@ func (cl Cluster) canPassOn(c Connection) bool {
 // promises that for a node that stops in order.
 func (s Step) Tells(c Connection) bool {
 	stopsInOrder := s.is(Shutdown, Halt) && !s.Ends && s.on(c.Node)
-	return stopsInOrder && s.Before.Container && s.runningNodesAreSound() && c.Use != Fresh && c.Use != Outgoing
+	return stopsInOrder && s.Before.Container && s.Before.runningNodesAreSound() && c.Use != Fresh && c.Use != Outgoing
 }
 
 // mayHang reports whether a connection that breaks can also hang without the container.

@@ -27,6 +27,7 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"the speakers are updated", []Event{{Kind: RollingUpdate}}, local(Idle, "n1"), Alive, Alive},
 		{"its pod moves", []Event{{Kind: MovePod, Nodes: []string{"n1"}, To: "n3"}}, local(Idle, "n1"), Reset, Reset},
 		{"another node dies", []Event{on(PowerFailure, "n2")}, local(Idle, "n1"), Alive, Alive},
+		{"its entry node dies", []Event{on(PowerFailure, "n3")}, cluster(Idle, "n1", "n1", "n3", "n2"), Reset, Alive},
 		{"its node dies", []Event{on(PowerFailure, "n1")}, local(Busy, "n1", "n2"), Reset, Reset},
 		{"its node dies, and it never sends", []Event{on(PowerFailure, "n1")}, local(Silent, "n1"), Hangs, Hangs},
 		{"its node shuts down, and it never sends", []Event{on(Shutdown, "n3")}, cluster(Silent, "n3", "n1", "n3"), Hangs, Reset},

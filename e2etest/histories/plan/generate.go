@@ -30,6 +30,11 @@ func Generate(seed uint64) History {
 		g.state = g.state.after(e)
 		g.waited = g.waited || e.Kind == Wait
 	}
+	for i := range h.Cluster.Services {
+		if s := &h.Cluster.Services[i]; !s.Local && !g.oneIn(4) {
+			s.SameNode, s.NoFlow = s.AllNodes, !s.AllNodes
+		}
+	}
 	return h
 }
 

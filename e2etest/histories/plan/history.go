@@ -1,7 +1,7 @@
 // Package plan chooses a cluster and a history of events from a seed, and says what clients may expect after each event.
 // Package histories plays such a history on a lab.
 //
-// It is pure. It knows what Herald gives without the steering container, and the promise about planned events. It must
+// It is pure. It knows what Herald gives without the steering container, and what that promises. It must
 // never know a fault of Herald: an exception for one belongs in the table of known faults of package histories.
 package plan
 
@@ -39,6 +39,8 @@ type Service struct {
 	Name       string
 	Local      bool // externalTrafficPolicy is Local
 	AllNodes   bool // the distribution is AllNodes
+	SameNode   bool // trafficDistribution is PreferSameNode
+	NoFlow     bool // its clients have no lasting UDP flow, which keeps an address from following its pods
 	IPv4, IPv6 bool
 	Egress     bool   // the pods connect to the outside with its addresses
 	Owner      string // of its addresses at the start; empty with BGP
@@ -173,6 +175,12 @@ func (s Service) String() string {
 	}
 	if s.IPv6 {
 		facts = append(facts, "IPv6")
+	}
+	if s.SameNode {
+		facts = append(facts, "PreferSameNode")
+	}
+	if s.NoFlow {
+		facts = append(facts, "no lasting UDP flow")
 	}
 	if s.Egress {
 		facts = append(facts, "egress")

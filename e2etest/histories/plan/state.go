@@ -13,10 +13,14 @@ type State struct {
 
 	// stale: endpoints have changed, and a frozen process does not know that.
 	stale bool
+	// inherited: speakers have started while an address may have been away from its pods. It stays there until these change.
+	inherited bool
 }
 
 // after returns the state after an event.
 func (s State) after(e Event) State {
+	restarts := e.Kind == RollingUpdate || e.Kind == Kill && e.Process == Speaker
+	s.inherited = s.inherited && e.Kind != MovePod || e.Kind == AddContainer || restarts && len(s.Faults) > 0
 	switch {
 	case e.Ends:
 		s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f Event) bool {
@@ -42,6 +46,10 @@ func (s State) Has(kinds ...Kind) bool {
 // Disturbed reports whether a fault other than a drain is in force.
 func (s State) Disturbed() bool {
 	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind != Drain })
+}
+
+func (s State) runningNodesAreSound() bool {
+	return !slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind != Drain && !f.stops() })
 }
 
 // Frozen reports whether a process is frozen on any node.

@@ -1,0 +1,45 @@
+package histories
+
+import (
+	"fmt"
+	"time"
+
+	"heraldlb.io/herald/e2etest/histories/plan"
+)
+
+// followTime limits the time until an address has followed its pods. Their node may have just started.
+const followTime = 15 * time.Second
+
+// judgePlacement finds new connections that would end with a node without a pod. The judge of connections would excuse that.
+func (p *player) judgePlacement(step plan.Step) {
+	deadline := time.Now().Add(followTime)
+	for _, t := range p.clients.targets {
+		if !step.FollowsPods(t.service) || p.hasFound(farFromPod, notServed) {
+			continue
+		}
+		err := p.tryPlacement(step, t)
+		for ; err != nil && time.Now().Before(deadline); err = p.tryPlacement(step, t) {
+			time.Sleep(busyInterval)
+		}
+		if err != nil {
+			p.report(violation{symptom: farFromPod, service: t.service, details: fmt.Sprintf("%s: %v", t.service.Name, err)})
+		}
+	}
+}
+
+func (p *player) tryPlacement(step plan.Step, t target) error {
+	var connections group
+	for range 2 * attempts {
+		connections.run(func() error {
+			c, err := p.clients.openTo(t, plan.Fresh, p.clients.nextPort())
+			if err != nil {
+				return err
+			}
+			if c.abort(); !step.IsNear(c.Connection) {
+				return fmt.Errorf("%s: %s serves it, and its pod is on %s", c.name, c.Node, c.PodNode)
+			}
+			return nil
+		})
+	}
+	return connections.wait()
+}
