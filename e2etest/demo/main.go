@@ -1,7 +1,7 @@
 // Command demo starts a cluster on this machine and shows Herald's main functions: Services of three types with real
-// requests, an address from DHCP, connections that survive a move of their address, and what a client notices when the
-// owner of an address or one of a router's next hops dies. Each line of its output describes something that has just
-// happened. It exits with 1 if a step fails.
+// requests, an address from DHCP, one that follows its pod, connections that survive a move of their address, and what a
+// client notices when the owner of an address or one of a router's next hops dies. Each line of its output describes
+// something that has just happened. It exits with 1 if a step fails.
 //
 // The cluster stays up, so that the reader can try more.
 package main
@@ -66,7 +66,7 @@ func run(ctx context.Context, name string, containers bool) error {
 	show := &show{lab: l, root: root}
 	for _, part := range []func(context.Context) error{
 		show.install, show.clusterIP, show.nodePort, show.loadBalancer, show.dhcp,
-		show.steering, show.failover, show.routers,
+		show.follow, show.steering, show.failover, show.survivors, show.routers,
 	} {
 		if err := part(ctx); err != nil {
 			if ctx.Err() != nil { // Ctrl-C: remove the lab

@@ -31,8 +31,9 @@ type show struct {
 	root string
 	kube kubernetes.Interface
 
-	external []netip.Addr // of the LoadBalancer Service, IPv4 first
-	dead     string       // the node that failover killed
+	external []netip.Addr  // of the LoadBalancer Service, IPv4 first
+	dead     string        // the node that failover killed
+	database *probe.Holder // see follow
 }
 
 // install installs Herald, a pool and the example's pods.

@@ -9,21 +9,17 @@ import (
 	"strings"
 	"time"
 
-	"heraldlb.io/herald/e2etest/app"
-	"heraldlb.io/herald/e2etest/probe"
 	"heraldlb.io/herald/internal/planner/owner"
 )
 
 // steering makes all nodes serve an address, and moves it from node to node while a client holds connections.
 func (s *show) steering(ctx context.Context) error {
-	const connections = 60
 	a := s.external[0]
 	title("Have all nodes serve %s, and move it while a client holds %d connections", a, connections)
 	if _, err := s.lab.Kubectl(ctx, "patch", "l2advertisement", "lan", "--type=merge", "--patch", `{"spec":{"distribution":"AllNodes"}}`); err != nil {
 		return err
 	}
-	held, err := probe.Hold(ctx, probe.HoldConfig{Dial: s.lab.Dialer("client"), Address: netip.AddrPortFrom(a, app.EchoPort).String(),
-		Count: connections, Echo: 100 * time.Millisecond})
+	held, err := s.hold(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -34,18 +30,12 @@ func (s *show) steering(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		all := s.lab.Nodes()
-		to = all[(slices.Index(all, from)+1)%len(all)]
+		to = s.nodeAfter(from)
 		move := owner.Move{Addrs: []netip.Addr{a}, Until: time.Now().Add(time.Minute)}
 		if _, err := s.lab.Kubectl(ctx, "annotate", "--overwrite", "node", to, owner.AnnotationMove+"="+move.String()); err != nil {
 			return err
 		}
-		if err := await(ctx, "the move", func(ctx context.Context) error {
-			if at, _, err := s.owner(ctx, a); err != nil || at != to {
-				return errors.Join(err, fmt.Errorf("%s is at %s", a, at))
-			}
-			return nil
-		}); err != nil {
+		if err := s.awaitOwner(ctx, a, to); err != nil {
 			return err
 		}
 		say("%s moved from %s to %s", a, from, to)
@@ -60,6 +50,20 @@ func (s *show) steering(ctx context.Context) error {
 		return fmt.Errorf("connections broke when %s moved: %w", a, r.Breaks[0].Err)
 	}
 	return nil
+}
+
+func (s *show) nodeAfter(node string) string {
+	all := s.lab.Nodes()
+	return all[(slices.Index(all, node)+1)%len(all)]
+}
+
+func (s *show) awaitOwner(ctx context.Context, a netip.Addr, node string) error {
+	return await(ctx, "the move", func(ctx context.Context) error {
+		if at, _, err := s.owner(ctx, a); err != nil || at != node {
+			return errors.Join(err, fmt.Errorf("%s is at %s", a, at))
+		}
+		return nil
+	})
 }
 
 // steersTo prints how many packets the owner has sent to each other node.
