@@ -10,7 +10,8 @@ bench: build images-host ## run benchmarks of pure packages, and of many Service
 # How often `make bench-l2` and `make bench-bgp` have each fault happen, and with how many nodes the former does.
 ROUNDS ?= 20
 NODES ?= 3,30
-# Which faults and programs `make bench-l2` measures, such as '(link-cut|busy-cores)/Herald'. Empty for all.
+# Which faults and programs `make bench-l2` measures, such as '(link-cut|busy-cores)/Herald', or which programs
+# `make bench-reboots` does. Empty for all.
 CASES ?=
 # For how long `make bench-l2`, `make bench-bgp` and `make test-long` keep every core busy.
 BUSY ?= 10m
@@ -30,6 +31,10 @@ bench-bgp: build ## measure the effect of failures with BGP, compared with FRR (
 bench-steering: build ## measure what steering costs in new connections per second (root; five minutes)
 	@mkdir -p dist
 	$(GO) test -run '^$$' -bench '^BenchmarkSteering$$' -benchtime 1x -timeout 1h ./e2etest/bench -rounds 50 | tee dist/bench-steering.txt
+
+.PHONY: bench-reboots
+bench-reboots: build images-host ## count the connections that reboots end, compared with the last build and MetalLB (root; half an hour)
+	$(GO) test -run '^$$' -bench '^BenchmarkReboots$$/$(CASES)' -benchtime 1x -timeout 2h ./e2etest/bench | tee dist/bench-reboots.txt
 
 .PHONY: bench-gossip
 bench-gossip: ## simulate the detection of failures with 100 and 1,000 members (20 minutes)

@@ -2,7 +2,7 @@
 // speakers restart, what steering and many Services cost, and how soon Services have addresses. Other programs and lower limits
 // are measured in the same run, because results depend on the machine and its load.
 //
-// It contains only benchmarks: make bench, bench-l2, bench-bgp and bench-steering. Each runs all its rounds at once, with -benchtime 1x.
+// It contains only benchmarks: make bench, and the other targets in .ci/bench.mk. Each runs all its rounds at once, with -benchtime 1x.
 package bench
 
 import (
@@ -60,8 +60,7 @@ func upWith(b *testing.B, o lab.Options, name string) *cluster {
 	b.Helper()
 	root, err := install.Root()
 	check(b, err)
-	manifest, err := os.ReadFile(filepath.Join(root, "manifests", name))
-	check(b, err)
+	manifest := read(b, filepath.Join(root, "manifests", name))
 	own := install.Own(b, root, "bench", o)
 	check(b, install.Manifest(b.Context(), own.Lab, own.Kube, manifest))
 	return &cluster{Lab: own.Lab, kube: own.Kube, root: root, medians: map[string]time.Duration{}}
