@@ -29,6 +29,7 @@ func Generate(seed uint64) History {
 		h.Events = append(h.Events, e)
 		g.state = g.state.after(e)
 		g.waited = g.waited || e.Kind == Wait
+		g.killed = g.state.Frozen(APIServer) && (g.killed || e.Kind == Kill)
 	}
 	for i := range h.Cluster.Services {
 		if s := &h.Cluster.Services[i]; !s.Local && !g.oneIn(4) {
@@ -43,6 +44,7 @@ type generator struct {
 	cluster Cluster
 	state   State
 	waited  bool
+	killed  bool // a process was killed while the API server is frozen. A light lab starts it again only afterwards
 }
 
 func (g *generator) chooseCluster() {
@@ -146,7 +148,11 @@ func (g *generator) processFault(kind Kind, processes ...Process) Event {
 // possible reports whether an event can happen in the current state.
 func (g *generator) possible(e Event) bool {
 	s := g.state
-	needsAPI := e.is(Move, Drain, MovePod, Shutdown, Halt) || e.Ends && e.Process != APIServer || e.Process == APIServer && !e.Ends || e.Process == KubeProxy
+	needsAPI := e.is(Move, Drain, MovePod, Shutdown, Halt) || e.Process == APIServer || e.Process == KubeProxy ||
+		g.killed && e.is(Kill, Freeze)
+	if e.Ends {
+		needsAPI = e.Process != APIServer
+	}
 	switch {
 	case needsAPI && s.Frozen(APIServer):
 		return false
