@@ -672,7 +672,7 @@ func TestMoveAnnotatesTheNodeUntilTheEnd(t *testing.T) {
 			case <-time.After(10 * time.Millisecond):
 			}
 		}
-		if want := "192.0.2.100 until 2026-01-02T12:00:30Z"; annotation() != want {
+		if want := "192.0.2.100,192.0.2.101 until 2026-01-02T12:00:30Z"; annotation() != want {
 			t.Errorf("annotation %q, want %q", annotation(), want)
 		}
 		if got := run(t, api, "move", "192.0.2.100", "--to", "n2"); got.code != ExitFailed || !strings.Contains(got.err, "another user is moving addresses to node n2") {

@@ -28,8 +28,8 @@ func (a *app) move() *cobra.Command {
 		Short: "Move addresses to a node",
 		Long: `Move addresses that are announced by ARP or NDP to a node. The new node announces an address before the old one stops.
 The request is the annotation ` + owner.AnnotationMove + ` on the Node. It expires after --timeout, and is removed
-at the end. The addresses stay on the new node, unless all nodes serve them and it has more than its share. Nodes that could not
-keep an address are rejected.`,
+at the end. The addresses stay on the new node until their pods change or it is cordoned. If all nodes serve them, they can also
+leave because it has more than its share. Nodes that could not keep an address are rejected.`,
 		Example:           "heraldctl move 192.0.2.100 2001:db8:1::1:0 --to n2",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.complete(addresses),
@@ -93,8 +93,8 @@ func (a *app) relocate(ctx context.Context, addrs []netip.Addr, to string, timeo
 		}
 	}
 	missing := slices.DeleteFunc(slices.Clone(all), report.Relocation.Done)
-	if len(missing) > 0 {
-		if missing, err = a.requestMove(ctx, client, s, missing, to, timeout); err != nil {
+	if len(missing) > 0 { // the request also names those that are there, so that they do not make room for the others
+		if missing, err = a.requestMove(ctx, client, s, all, to, timeout); err != nil {
 			return err
 		}
 	}

@@ -192,7 +192,8 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) {
 	if a.vacant != nil {
 		why = a.vacant.why
 	}
-	if a.claim.Node == p.self {
+	if until, asked := p.moves[a.addr]; asked && a.claim.Node == p.self {
+		a.placement.loose = a.placement.loose && !now.Before(until)
 		delete(p.moves, a.addr) // the request is fulfilled, whatever happens to the address later
 	}
 	if heir != p.self && p.moved(a, f, now) {

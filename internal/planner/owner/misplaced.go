@@ -51,7 +51,8 @@ type placement struct {
 func (pl *placement) readPods(s *cluster.State, addr netip.Addr, now time.Time) {
 	pods := s.PodsOf(addr)
 	if pods.Identity != pl.pods.Identity {
-		pl.loose = pl.loose || pl.known
+		awaitsPod := len(pods.Used) == 0 && len(pods.Unready) > 0 // its owner may have been drained and rebooted meanwhile
+		pl.loose = pl.loose || pl.known || awaitsPod
 		if pl.pods.Identity != 0 || len(pods.Unready) > 0 { // otherwise only the Service is new
 			pl.changed = now
 		}

@@ -87,8 +87,10 @@ func (f *following) advertise(spec string) {
 	f.config(plannertest.ParseConfig(f.T, "IPAddressPool lan {addresses: [192.0.2.0/24]}", "L2Advertisement all "+spec))
 }
 
+// move moves all addresses by hand.
 func (f *following) move(to string) {
-	if err := f.planners[to].SetMove(Move{[]netip.Addr{vipAddr}, f.now.Add(time.Minute)}.String(), f.now); err != nil {
+	all := slices.Collect(maps.Keys(f.planners[to].Holders))
+	if err := f.planners[to].SetMove(Move{all, f.now.Add(time.Minute)}.String(), f.now); err != nil {
 		f.Fatal(err)
 	}
 	f.pass(0)
@@ -179,6 +181,25 @@ func TestUpgradeMovesNoAddressToItsPod(t *testing.T) {
 	f.expect("all speakers restart at once")
 	f.pods("b@n3")
 	f.expect("the pod is replaced", "n3 PodElsewhere")
+}
+
+func TestAddressFollowsAPodThatStartsSlowerThanItsOwnerReboots(t *testing.T) {
+	f := newFollowing(t)
+	f.pods("a@n1")
+	f.pods("b@n3?")
+	f.restart("n1").SetClaims([]election.Claim{f.planners["n2"].claim(vipAddr)}, f.now)
+	f.pass(time.Minute)
+	f.pods("b@n3")
+	f.expect("the pod is ready", "n3 PodElsewhere")
+}
+
+func TestUserCanPutTheAddressesOfOneServiceTogether(t *testing.T) {
+	f := newFollowing(t)
+	f.services[0] = plannertest.Service("shop", "Cluster", vip, vipAddr.Next().String())
+	f.pods("a@n1", "b@n2")
+	f.move("n1")
+	f.pass(time.Hour)
+	f.expect("one of them was there already", "n1 Requested")
 }
 
 func TestAddressReturnsToItsPodAfterAFault(t *testing.T) {
