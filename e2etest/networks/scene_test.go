@@ -217,7 +217,7 @@ func (s *scene) pool(name string, addresses ...string) {
 	s.api.Create("l2advertisements", adv)
 }
 
-// createService creates a Service with an endpoint and with addresses of a pool.
+// createService creates a Service with addresses of a pool. Its endpoint is on no node, so all nodes are equally good owners.
 func (s *scene) createService(name, pool string, addrs ...netip.Addr) {
 	s.Helper()
 	ready := true
@@ -225,7 +225,7 @@ func (s *scene) createService(name, pool string, addrs ...netip.Addr) {
 		s.api.Create("endpointslices", &discoveryv1.EndpointSlice{
 			ObjectMeta:  metav1.ObjectMeta{Namespace: "web", Name: name + "-" + strings.ToLower(string(family)), Labels: map[string]string{discoveryv1.LabelServiceName: name}},
 			AddressType: family,
-			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{endpoint}, NodeName: &nodes[0], Conditions: discoveryv1.EndpointConditions{Ready: &ready}}},
+			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{endpoint}, Conditions: discoveryv1.EndpointConditions{Ready: &ready}}},
 		})
 	}
 	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: name}}

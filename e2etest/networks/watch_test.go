@@ -130,7 +130,7 @@ func (w *watch) waitForReplies() *watch {
 	return w
 }
 
-// waitUntilGone waits until other nodes reply for all addresses that a node had.
+// waitUntilGone waits until only other nodes reply for the addresses that a node had. During a hand-over, both do.
 func (w *watch) waitUntilGone(node string) {
 	w.Helper()
 	wait.Within(w, patience, func(context.Context) error {
@@ -139,7 +139,11 @@ func (w *watch) waitUntilGone(node string) {
 			if err != nil {
 				return err
 			}
-			if who := w.names(r); place == node && (len(who) == 0 || who[len(who)-1] == node) {
+			if place != node {
+				continue
+			}
+			who, last := w.names(r), len(r.Tenures)-1
+			if last < 0 || who[last] == node || last > 0 && r.Tenures[last].To.Sub(r.Tenures[0].To) < queryInterval {
 				return fmt.Errorf("%s has not moved from %s: replies came from %v", a, node, who)
 			}
 		}
