@@ -53,7 +53,10 @@ func TestNodeThatIsOutOfTheClusterIsNotAsked(t *testing.T) {
 		{story: "now it is", inRing: 3, asked: true},
 		{story: "only its speaker is missing", inRing: 2, unattended: true, asked: true},
 		{story: "that goes on", after: time.Hour, inRing: 2, unattended: true, asked: true},
-		{story: "its kubelet is missing too", inRing: 2, unattended: true, notReady: true},
+		{story: "the API server was away", inRing: 2, unattended: true, notReady: true, asked: true},
+		{story: "its kubelet reports again", after: time.Second, inRing: 2, unattended: true, asked: true},
+		{story: "it stops reporting", after: time.Hour, inRing: 2, unattended: true, notReady: true, asked: true},
+		{story: "its kubelet is missing too", after: kubeletTime, inRing: 2, unattended: true, notReady: true},
 		{story: "its kubelet is back, perhaps after a reboot", inRing: 2, unattended: true},
 	} {
 		nodes := maps.Clone(p.Nodes)

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -35,10 +36,14 @@ func (p peer) hasLostLink() bool {
 	return len(p.Interfaces) < p.mostInterfaces || slices.ContainsFunc(p.Interfaces, func(i network.Interface) bool { return i.Silent })
 }
 
+// kubeletTime is how long a node must be not Ready until its kubelet counts as gone. After an outage of the API server, all
+// nodes can be so until their next heartbeat.
+const kubeletTime = 10 * time.Second
+
 // updatePeers updates the other nodes. A node that was dead is new when it returns, because its kernel may have started anew.
 func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
-	before := s.peers
-	s.peers = map[string]peer{}
+	before, notReady := s.peers, s.notReady
+	s.peers, s.notReady = map[string]peer{}, map[string]time.Time{}
 	update := func(m network.Member, present, outOfCluster bool) {
 		p, known := before[m.Node]
 		if p.rules != network.NoRules && m.Health.Rules == network.NoRules {
@@ -67,7 +72,13 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 		}
 	}
 	for _, m := range s.unattended { // they answer on the ring's network
-		update(m, false, s.cluster.Nodes[m.Node].NotReady)
+		var since time.Time
+		if s.cluster.Nodes[m.Node].NotReady {
+			since = cmp.Or(notReady[m.Node], now)
+			s.notReady[m.Node] = since
+			soon(since.Add(kubeletTime))
+		}
+		update(m, false, !since.IsZero() && now.Sub(since) >= kubeletTime)
 	}
 	for name, m := range s.cluster.Members {
 		if len(m.Health.Interfaces) > 0 && name != s.cluster.Self {
