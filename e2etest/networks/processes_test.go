@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/long"
 )
 
 // away is how long a process is stopped while it is replaced together with its image.
@@ -84,6 +85,36 @@ func TestResumedSpeakerDoesNotAnswerForMovedAddresses(t *testing.T) {
 	s.waitForRing()
 	<-time.After(*lasts)
 	w.check(stays)
+}
+
+// A node without gossip takes the addresses of owners that do not answer on the link. A busy owner is silent for moments.
+func TestShortPausesDuringAPartitionLeaveOneOwner(t *testing.T) {
+	long.Only(t)
+	const pauses, pause, between = 12, 330 * time.Millisecond, 570 * time.Millisecond
+	s := startScene(t, setting{})
+	alone, majority := nodes[0], nodes[1:]
+	signal := func(sig syscall.Signal) {
+		for _, node := range majority {
+			if err := s.speaker(node).Signal(sig); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	w := s.watch().waitForReplies()
+	if err := s.Block(t.Context(), alone+"/mgmt0"); err != nil {
+		t.Fatal(err)
+	}
+	w.waitUntilGone(alone)
+	w.check(leaves(alone))
+	for range pauses {
+		signal(syscall.SIGSTOP)
+		<-time.After(pause)
+		signal(syscall.SIGCONT)
+		<-time.After(between)
+	}
+	w = s.watch()
+	<-time.After(*lasts)
+	w.check(mayMove)
 }
 
 // Users' traffic fills the links of a node, and gossip must still pass.

@@ -37,7 +37,7 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 	if q, ok := p.inquiries[addr]; ok && p.claimMatters(addr, sender) {
 		answered = q.free || q.mac != mac
 		q.free, q.mac = false, mac
-		p.queue.probe(subject{addr, true}, now.Add(q.probeDelay(now)), takeProbes, true)
+		p.queueProbes(addr, now.Add(q.probeDelay(now)))
 	}
 	st, ok := p.addrs[addr]
 	switch {
@@ -48,6 +48,11 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 			return nil, answered
 		}
 		return p.yield(addr, mac, sender, now), answered
+	case !st.standIn && p.node.hasLost(mac) && !p.node.minority.Load():
+		// Gossip cannot settle this. The probe among the announcements makes the other node give the address up.
+		p.queue.retake(addr, now)
+		p.wakeSender()
+		return nil, answered
 	case st.standIn || sender != outsider:
 		// Another node's claim is no conflict: gossip settles it.
 		return nil, answered

@@ -287,6 +287,34 @@ func TestClaimsByTheClustersNodesAreNoConflicts(t *testing.T) {
 	}
 }
 
+func TestMajorityTakesAnAddressBackFromALostPeer(t *testing.T) {
+	const vip = "192.0.2.100"
+	n, a := startOnLink(t)
+	w := n.tap("lan0")
+	a.SetPeers(macs(theirMAC))
+	a.Set(onSubnet(vip))
+	w.announced(1+len(repeats), vip)
+
+	w.claim(vip, theirMAC)
+	if got := w.announcementsBefore(a, "192.0.2.200", vip); got != 0 {
+		t.Errorf("it was announced %d times against a member of the ring", got)
+	}
+	a.SetPeers(nil)
+	a.SetMinority(true)
+	w.claim(vip, theirMAC)
+	if got := w.announcementsBefore(a, "192.0.2.201", vip); got != 0 {
+		t.Errorf("it was announced %d times by a minority", got)
+	}
+
+	a.SetMinority(false)
+	w.claim(vip, theirMAC)
+	w.until("the probe to which the peer yields", func(f []byte) bool { return isProbe(f, vip) })
+	w.until("an announcement after that", func(f []byte) bool { return gratuitous(f, vip) })
+	if got := a.Conflicts(); len(got) > 0 {
+		t.Errorf("a conflict is reported: %v", got)
+	}
+}
+
 func TestFormerPeersCountAsPeersForAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := New(Config{}, log.NewNopLogger(), prometheus.NewRegistry())

@@ -49,6 +49,11 @@ func (n *node) originOf(mac MAC) origin {
 	return outsider
 }
 
+// hasLost reports whether a MAC belongs to a peer that is no longer in this node's ring.
+func (n *node) hasLost(mac MAC) bool {
+	return n.originOf(mac) == peer && !n.roster.Load().peers[mac].IsZero()
+}
+
 // randomPeers returns the MACs of up to count peers, in turn. They may be on other links.
 func (n *node) randomPeers(count int) (out []MAC) {
 	r := n.roster.Load()

@@ -9,8 +9,8 @@ import (
 // takeProbes is how many probes must be unanswered until a Question's address counts as free. Clients are waiting.
 const takeProbes = 2
 
-// doubtProbes is the same for a node that sees only a minority. The owner is probably alive and may be busy. If both
-// answered for the address, neither would learn of the other.
+// doubtProbes is the same for a node that sees only a minority. The owner is probably alive and may be busy. They take
+// maxPause: an owner that was silent for longer probes for the address itself before it answers again.
 const doubtProbes = 5
 
 // hurry is how long an address is probed at short intervals after an answer. An owner that is cut off from the others
@@ -102,11 +102,16 @@ func (p *port) asks() bool {
 func (p *port) inquire(addr netip.Addr, now time.Time) {
 	q := p.inquiries[addr]
 	q.began, q.free = now, false
-	count := takeProbes
-	if !q.take {
-		count = doubtProbes
+	p.queueProbes(addr, now)
+}
+
+// queueProbes queues a series of probes for a Question. Called with the lock held.
+func (p *port) queueProbes(addr netip.Addr, at time.Time) {
+	count := doubtProbes
+	if p.inquiries[addr].take {
+		count = takeProbes
 	}
-	p.queue.probe(subject{addr, true}, now, count, true)
+	p.queue.probe(subject{addr, true}, at, count, true)
 }
 
 // probeDelay returns the time from an answer to the next probe.
@@ -128,11 +133,11 @@ func (p *port) handleUnanswered(addr netip.Addr, now time.Time) (changed bool) {
 		if now.Sub(q.began) < settleInterval {
 			p.queue.probe(subject{addr, true}, now, 1, true)
 		} else {
-			p.queue.probe(subject{addr, true}, now.Add(settleInterval), takeProbes, true)
+			p.queueProbes(addr, now.Add(settleInterval))
 		}
 		return false
 	}
-	p.queue.probe(subject{addr, true}, now.Add(settleInterval), takeProbes, true)
+	p.queueProbes(addr, now.Add(settleInterval))
 	changed = !q.free
 	q.free, q.mac = true, MAC{}
 	return changed

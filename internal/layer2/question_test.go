@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/mdlayher/ethernet"
 	"github.com/vishvananda/netlink"
@@ -232,5 +233,20 @@ func TestStandInProbesForAnAddressThatAnotherHostHad(t *testing.T) {
 	}
 	if got := w.announcementsBefore(a, "192.0.2.201", "192.0.2.200"); got != 0 {
 		t.Errorf("the other was announced %d times", got)
+	}
+}
+
+// After a shorter pause, the owner would continue to answer without noticing that another node does so too.
+func TestNodeInDoubtOutwaitsAShortPauseOfTheOwner(t *testing.T) {
+	n, a := startOnLink(t)
+	w := n.tap("lan0")
+	w.introduces(a, "lan0", "192.0.2.2", "192.0.2.11")
+	a.Ask(ask(false, "192.0.2.100"))
+	lastAnswer := time.Now()
+	w.claim("192.0.2.100", w.mac)
+	answered(t, a, w.mac, "192.0.2.100")
+	answered(t, a, nil, "192.0.2.100")
+	if silent := time.Since(lastAnswer); silent < maxPause+probeInterval {
+		t.Errorf("the address is free %v after the last answer, but an owner can pause for %v", silent, maxPause)
 	}
 }

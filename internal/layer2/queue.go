@@ -167,6 +167,13 @@ func (q *queue) defend(addr netip.Addr, now time.Time) {
 	}
 }
 
+// retake announces an address as if it had just been taken over, unless its announcements are under way.
+func (q *queue) retake(addr netip.Addr, now time.Time) {
+	if e, ok := q.entries[subject{addr: addr}]; ok && e.class == refresh {
+		q.add(addr, now)
+	}
+}
+
 // remind moves the next refresh of all addresses to the near future.
 func (q *queue) remind(now time.Time) {
 	at := now.Add(q.jitter(remindDelay))
