@@ -288,11 +288,12 @@ func (c *cluster) logIfFailed() {
 	if !c.Failed() {
 		return
 	}
-	const lines = 30
+	const lines = 100
 	files, _ := filepath.Glob(filepath.Join(filepath.Dir(c.lab.Logs("supervisor")), "pod-"+install.Namespace+"-*")) // the pattern is valid
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		all := strings.SplitAfter(string(text), "\n")
+		all = slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, " from=client-go ") }) // one for each watch
 		c.Logf("the end of %s (%v):\n%s", filepath.Base(file), err, strings.Join(all[max(0, len(all)-lines):], ""))
 	}
 }
