@@ -144,14 +144,17 @@ func backendsIn(all []Endpoints, family discoveryv1.AddressType, local bool) (b 
 	var endpoints []Endpoint
 	for _, s := range all {
 		if s.Family == family {
-			endpoints, b.Identity = append(endpoints, s.All...), b.Identity+s.Identity
+			endpoints = append(endpoints, s.All...)
+			b.Identity += s.Identity
 		}
 	}
 	serves := func(e Endpoint) bool { return e.Ready || e.Terminating }
-	serving, ready := nodesOf(endpoints, serves), nodesOf(endpoints, func(e Endpoint) bool { return e.Ready })
+	serving := nodesOf(endpoints, serves)
+	ready := nodesOf(endpoints, func(e Endpoint) bool { return e.Ready })
 	if !local || len(serving) == 0 {
 		b.Anywhere = slices.ContainsFunc(endpoints, serves) // also outside of the cluster
-		b.Used, b.Unready = ready, nodesOf(endpoints, func(e Endpoint) bool { return e.Unready })
+		b.Unready = nodesOf(endpoints, func(e Endpoint) bool { return e.Unready })
+		b.Used = ready
 		if len(ready) == 0 {
 			b.Used = serving
 		}

@@ -7,7 +7,7 @@ import (
 
 // Pods describes the pods of all Services that share an address.
 type Pods struct {
-	Used, Unready []string // see Backends
+	Used, Unready []string // see Backends; not sorted
 	Identity      uint64
 
 	SameNode, Affinity bool // of any Service
@@ -21,13 +21,15 @@ func (s *State) PodsOf(addr netip.Addr) (p Pods) {
 	for _, key := range s.Holders[addr] {
 		svc := s.Services[key]
 		b := svc.Of(addr)
-		p.Used, p.Unready, p.Identity = append(p.Used, b.Used...), append(p.Unready, b.Unready...), p.Identity+b.Identity
-		p.SameNode, p.Affinity, p.UDP = p.SameNode || svc.SameNode, p.Affinity || svc.Affinity, p.UDP || len(svc.udp) > 0
+		p.Used = append(p.Used, b.Used...)
+		p.Unready = append(p.Unready, b.Unready...)
+		p.Identity += b.Identity
+		p.SameNode = p.SameNode || svc.SameNode
+		p.Affinity = p.Affinity || svc.Affinity
+		p.UDP = p.UDP || len(svc.udp) > 0
 		onePod := len(b.Used)+len(b.Nodes) == 1
 		p.Bound = p.Bound || svc.Affinity && !onePod
 	}
-	slices.Sort(p.Used)
-	slices.Sort(p.Unready)
 	return p
 }
 

@@ -28,6 +28,8 @@ type peer struct {
 	// outOfCluster means that its kernel answers, but it has lost the cluster's network, or both its speaker and its kubelet.
 	// It may reboot unnoticed, so this lasts until its speaker knows which rules it has.
 	outOfCluster bool
+	// notReady is since when its Node is not Ready while it has no speaker; zero otherwise.
+	notReady time.Time
 	// mostInterfaces is how many interfaces it has had at the same time.
 	mostInterfaces int
 }
@@ -42,9 +44,9 @@ const kubeletTime = 10 * time.Second
 
 // updatePeers updates the other nodes. A node that was dead is new when it returns, because its kernel may have started anew.
 func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
-	before, notReady := s.peers, s.notReady
-	s.peers, s.notReady = map[string]peer{}, map[string]time.Time{}
-	update := func(m network.Member, present, outOfCluster bool) {
+	before := s.peers
+	s.peers = map[string]peer{}
+	updated := func(m network.Member, present, outOfCluster bool) peer {
 		p, known := before[m.Node]
 		if p.rules != network.NoRules && m.Health.Rules == network.NoRules {
 			p.lostRules = now
@@ -64,25 +66,27 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 		isBack := present && (m.Health.Steers || m.Health.Rules == network.NoRules)
 		p.outOfCluster = outOfCluster || p.outOfCluster && !isBack
 		p.mostInterfaces = max(p.mostInterfaces, len(p.Interfaces))
-		s.peers[m.Node] = p
+		p.notReady = time.Time{}
+		return p
 	}
 	for _, g := range s.cluster.Gone {
 		if may, _ := s.cluster.MayServe(g); may {
-			update(g.Member, false, s.isLeftBehind(g, now, soon))
+			s.peers[g.Node] = updated(g.Member, false, s.isLeftBehind(g, now, soon))
 		}
 	}
 	for _, m := range s.unattended { // they answer on the ring's network
-		var since time.Time
+		p := updated(m, false, false)
 		if s.cluster.Nodes[m.Node].NotReady {
-			since = cmp.Or(notReady[m.Node], now)
-			s.notReady[m.Node] = since
-			soon(since.Add(kubeletTime))
+			p.notReady = cmp.Or(before[m.Node].notReady, now)
+			gone := p.notReady.Add(kubeletTime)
+			p.outOfCluster = p.outOfCluster || !now.Before(gone)
+			soon(gone)
 		}
-		update(m, false, !since.IsZero() && now.Sub(since) >= kubeletTime)
+		s.peers[m.Node] = p
 	}
 	for name, m := range s.cluster.Members {
 		if len(m.Health.Interfaces) > 0 && name != s.cluster.Self {
-			update(m, true, false)
+			s.peers[name] = updated(m, true, false)
 		}
 	}
 }

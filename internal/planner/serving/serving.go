@@ -29,7 +29,6 @@ type Planner struct {
 	kernels    map[string]kernel       // of the members, by node
 	settled    map[string]bool         // whether each of them may serve new connections
 	unattended []network.Member        // see SetUnattended
-	notReady   map[string]time.Time    // since when some of these are
 	peers      map[string]peer         // the other nodes that may be alive
 	holders    map[netip.Addr]*holders // of each address
 	ports      sourcePorts

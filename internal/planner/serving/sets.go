@@ -23,8 +23,9 @@ func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) (set steering.
 		}
 		set.Nodes = append(set.Nodes, node)
 	}
-	set.ByClient = s.cluster.PodsOf(addr).Affinity
-	if safest := s.safest(addr, set.Nodes); !slices.Equal(safest, set.Nodes) {
+	pods := s.cluster.PodsOf(addr)
+	set.ByClient = pods.Affinity
+	if safest := s.safest(addr, pods, set.Nodes); !slices.Equal(safest, set.Nodes) {
 		set.TCP = safest
 	}
 	return set
@@ -45,7 +46,7 @@ func (s *Planner) awayFromCordon(addr netip.Addr, settled map[string]bool) steer
 	for _, c := range s.best(addr, announces) {
 		all = append(all, steering.Node{Name: c.Node})
 	}
-	safest := s.safest(addr, all)
+	safest := s.safest(addr, s.cluster.PodsOf(addr), all)
 	isSelf := func(n steering.Node) bool { return n.Name == self }
 	if !slices.ContainsFunc(all, isSelf) || slices.ContainsFunc(safest, isSelf) {
 		return steering.Set{}
@@ -55,8 +56,7 @@ func (s *Planner) awayFromCordon(addr netip.Addr, settled map[string]bool) steer
 
 // safest returns those of some nodes whose connections are least likely to end before their pod: the nodes with pods, and of
 // these the ones without a cordon. With session affinity it returns all, because each change would give clients another pod.
-func (s *Planner) safest(addr netip.Addr, all []steering.Node) []steering.Node {
-	pods := s.cluster.PodsOf(addr)
+func (s *Planner) safest(addr netip.Addr, pods cluster.Pods, all []steering.Node) []steering.Node {
 	if s.cluster.ReachOf(addr) != cluster.ReachAll || pods.Affinity {
 		return all
 	}

@@ -112,7 +112,7 @@ type server struct {
 	speakers    map[chan struct{}]bool // each receives a value when the verdict has changed
 	ending      steering.Ending        // of the last request
 
-	packets  steering.Packets // as last read, like connections
+	packets  steering.Packets // as last read
 	load     steering.Load
 	counters reading // of packets
 	count    reading // of connections
