@@ -101,11 +101,16 @@ func (s *absences) probe(node string, addr netip.AddrPort) *nodeProbe {
 		time.AfterFunc(probeTTL, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			delete(s.probes, node)
+			if s.probes[node] == p {
+				s.forgetProbe(node)
+			}
 		})
 	}()
 	return p
 }
+
+// forgetProbe makes the next suspicion of a member begin a new probe. s.mu must be held.
+func (s *absences) forgetProbe(node string) { delete(s.probes, node) }
 
 // hash returns the absence's part of the state digest.
 func (a *absence) hash() uint64 {

@@ -357,6 +357,28 @@ func TestAbsenceEndsWhenTheNodeDies(t *testing.T) {
 	})
 }
 
+// A busy member is late, answers, and then its node dies.
+func TestProbeOfAnEarlierSuspicionDoesNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var nodeDown atomic.Bool
+		up := func(time.Duration, ...netip.AddrPort) bool { return !nodeDown.Load() }
+		r := New(Config{Node: "n1", answers: up}, log.NewNopLogger(), prometheus.NewRegistry())
+		defer r.absences.endAll()
+		health := meta{Health: Health{Interfaces: eth0}, instance: 1}.encode(512)
+		r.membership.NotifyJoin(&memberlist.Node{Name: "n2", Addr: net.IPv4(192, 0, 2, 12), Port: 7947, DMax: speaksHeartbeats, Meta: health})
+		r.membership.handleSuspicion("n2")
+		synctest.Wait()
+		r.handleMessage(message(heartbeat{node: "n2", instance: 1, count: 1}.section()))
+
+		nodeDown.Store(true)
+		memberLeaves(r, "n2")
+		synctest.Wait()
+		if ms := r.Members(); len(ms) != 0 {
+			t.Errorf("the member keeps its addresses: %+v", ms)
+		}
+	})
+}
+
 // Each connection needs a place in the accept queue of a speaker that hangs, and entries in the tables of the network.
 func TestOnlyMonitorsContactAnAbsentMember(t *testing.T) {
 	const size, absent = 40, "n0"

@@ -235,6 +235,7 @@ func (s *membership) handleHeartbeat(b []byte) error {
 // markAlive processes a sign of life, and adds the member again if it was lost.
 func (s *membership) markAlive(p *liveness, now time.Time, secondhand bool) {
 	if p.suspected() {
+		s.absences.forgetProbe(p.addr.Name) // its node can still die before the result expires
 		idle.Notify(s.suspicions)
 	}
 	if m := s.detector.markAlive(p, now, secondhand); m != nil {
