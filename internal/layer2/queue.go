@@ -84,6 +84,7 @@ type subject struct {
 // entry is what the queue sends about a subject at the time at.
 type entry struct {
 	subject
+	series    int  // number of probes with which it began
 	n         int  // number of announcements so far; if negative, the remaining probes
 	quiet     bool // it is only probed for, not announced
 	probed    bool
@@ -129,13 +130,13 @@ func (q *queue) add(addr netip.Addr, now time.Time) {
 // probe starts a number of probes for a subject at the time at. If no host answers, next returns a step that says so.
 // The announcements of the address follow, unless quiet is set.
 func (q *queue) probe(s subject, at time.Time, count int, quiet bool) {
-	q.put(&entry{subject: s, at: at, class: probing, n: -count, quiet: quiet, probed: true})
+	q.put(&entry{subject: s, at: at, class: probing, series: count, n: -count, quiet: quiet, probed: true})
 }
 
 // restartProbes restarts the probes for a subject at the time at, if they are not finished.
 func (q *queue) restartProbes(s subject, at time.Time) {
 	if e, ok := q.entries[s]; ok && (e.class == probing || e.class == reprobe) {
-		q.probe(s, at, probes, e.quiet)
+		q.probe(s, at, max(probes, e.series), e.quiet)
 	}
 }
 

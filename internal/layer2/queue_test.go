@@ -76,6 +76,11 @@ func TestQueue(t *testing.T) {
 			drain(q, start, 0, ms(200)) // the last probe, which is answered
 			probe(q, a, ms(10_200))
 		}, ms(201), ms(10_500), []sent{{ms(10_200), a, -3}, {ms(10_300), a, -2}, {ms(10_400), a, -1}, {ms(10_500), a, 0}}},
+		"after a probe that was not sent, a long series starts over in full": {func(q *queue) {
+			q.probe(subject{a, true}, start, doubtProbes, true)
+			drain(q, start, 0, ms(100))
+			q.restartProbes(subject{a, true}, start.Add(ms(1000)))
+		}, ms(101), ms(1100), []sent{{ms(1000), a, -5}, {ms(1100), a, -4}}},
 		"takeovers come before probes, and probes before repeats": {func(q *queue) {
 			q.add(a, start)
 			drain(q, start, 0, 0)
