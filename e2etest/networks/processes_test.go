@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/e2etest/lab"
@@ -85,6 +86,32 @@ func TestResumedSpeakerDoesNotAnswerForMovedAddresses(t *testing.T) {
 	s.waitForRing()
 	<-time.After(*lasts)
 	w.check(stays)
+}
+
+// A node that shuts down without a cordon stops its speaker first. The node with the pods inherits its addresses, and loses it a
+// moment before a stand-in does.
+func TestNodeDiesWhileOthersStandInForIt(t *testing.T) {
+	t.Parallel()
+	const moment = 600 * time.Millisecond
+	s := startScene(t, setting{})
+	node, heir := nodes[0], nodes[1]
+	for _, svc := range s.api.Services() {
+		s.createEndpoints(svc.Name, svc.Name+"-"+heir, &heir)
+	}
+	s.speaker(node).end(syscall.SIGTERM)
+	w := s.watch().waitForReplies()
+	err := s.InNet(heir, func() error {
+		return netlink.RouteAdd(&netlink.Route{Type: syscall.RTN_BLACKHOLE, Dst: netlink.NewIPNet(s.Host(node).Internal4.AsSlice())})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-time.After(moment)
+	if err := s.Cut(t.Context(), node); err != nil {
+		t.Fatal(err)
+	}
+	w.waitUntilGone(node)
+	w.check(leaves(node))
 }
 
 // A node without gossip takes the addresses of owners that do not answer on the link. A busy owner is silent for moments.

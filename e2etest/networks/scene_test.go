@@ -217,17 +217,30 @@ func (s *scene) pool(name string, addresses ...string) {
 	s.api.Create("l2advertisements", adv)
 }
 
+// createEndpoints gives a Service a ready endpoint of each family, on a node or on none. The names of the slices begin with prefix.
+func (s *scene) createEndpoints(service, prefix string, node *string) {
+	s.Helper()
+	host := 2
+	if node != nil {
+		host += 1 + slices.Index(nodes, *node)
+	}
+	for family, format := range map[discoveryv1.AddressType]string{discoveryv1.AddressTypeIPv4: "10.244.1.%d", discoveryv1.AddressTypeIPv6: "fd00:10:244:1::%d"} {
+		s.api.Create("endpointslices", &discoveryv1.EndpointSlice{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: "web", Name: prefix + "-" + strings.ToLower(string(family)), Labels: map[string]string{discoveryv1.LabelServiceName: service},
+			},
+			AddressType: family,
+			Endpoints: []discoveryv1.Endpoint{{
+				Addresses: []string{fmt.Sprintf(format, host)}, NodeName: node, Conditions: discoveryv1.EndpointConditions{Ready: new(true)},
+			}},
+		})
+	}
+}
+
 // createService creates a Service with addresses of a pool. Its endpoint is on no node, so all nodes are equally good owners.
 func (s *scene) createService(name, pool string, addrs ...netip.Addr) {
 	s.Helper()
-	ready := true
-	for family, endpoint := range map[discoveryv1.AddressType]string{discoveryv1.AddressTypeIPv4: "10.244.1.2", discoveryv1.AddressTypeIPv6: "fd00:10:244:1::2"} {
-		s.api.Create("endpointslices", &discoveryv1.EndpointSlice{
-			ObjectMeta:  metav1.ObjectMeta{Namespace: "web", Name: name + "-" + strings.ToLower(string(family)), Labels: map[string]string{discoveryv1.LabelServiceName: name}},
-			AddressType: family,
-			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{endpoint}, Conditions: discoveryv1.EndpointConditions{Ready: &ready}}},
-		})
-	}
+	s.createEndpoints(name, name, nil)
 	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: name}}
 	svc.Spec.Type, svc.Spec.IPFamilyPolicy = corev1.ServiceTypeLoadBalancer, new(corev1.IPFamilyPolicyPreferDualStack)
 	var given []string

@@ -92,7 +92,7 @@ func (p *port) pollNeighbors(b []byte) (open bool) {
 	p.reading.Lock()
 	if open = p.openPolled(); open {
 		p.polled.read(func(frame []byte) {
-			m, ok := parse(frame)
+			m, ok := p.node.receive(frame)
 			if !ok {
 				return
 			}

@@ -49,9 +49,29 @@ func (n *node) originOf(mac MAC) origin {
 	return outsider
 }
 
-// hasLost reports whether a MAC belongs to a peer that is no longer in this node's ring.
-func (n *node) hasLost(mac MAC) bool {
-	return n.originOf(mac) == peer && !n.roster.Load().peers[mac].IsZero()
+// inRing reports whether a MAC belongs to a current peer.
+func (n *node) inRing(mac MAC) bool {
+	r := n.roster.Load()
+	if r == nil {
+		return false
+	}
+	until, known := r.peers[mac]
+	return known && until.IsZero()
+}
+
+// hasLost reports whether a MAC belongs to a former peer.
+func (n *node) hasLost(mac MAC) bool { return n.originOf(mac) == peer && !n.inRing(mac) }
+
+// receive parses a frame. It ignores the answers of a peer that still stands in for one that this node has lost. They are no sign of
+// life, and the stand-in stops when this node claims the address.
+func (n *node) receive(frame []byte) (message, bool) {
+	m, ok := parse(frame)
+	if !ok {
+		return m, false
+	}
+	source := MAC(frame[6:])
+	lateStandIn := source != m.from && n.inRing(source) && n.hasLost(m.from)
+	return m, !lateStandIn
 }
 
 // randomPeers returns the MACs of up to count peers, in turn. They may be on other links.

@@ -188,7 +188,7 @@ func (p *port) countSent(proto protocol, counters *byProtocol, err error) {
 func (p *port) handler() func(frame []byte) {
 	b := make([]byte, 0, maxFrameLen)
 	return func(frame []byte) {
-		m, ok := parse(frame)
+		m, ok := p.node.receive(frame)
 		if !ok {
 			return
 		}

@@ -113,3 +113,30 @@ func TestNoSuspectIsSilentOnASilentLink(t *testing.T) {
 	n.addAddress("lan0", "192.0.2.2/24")
 	wait.For(t, "the link works, and the suspect is silent", func() bool { return a.Silent()[otherNode] })
 }
+
+// Nodes notice the end of an absent peer one after the other.
+func TestLateStandInIsNoSignOfLife(t *testing.T) {
+	for _, vip := range []string{"192.0.2.100", "2001:db8::100"} {
+		n, a := startOnLink(t)
+		w := n.tap("lan0")
+		w.introduces(a, "lan0", "192.0.2.2", "192.0.2.11")
+		a.SetPeers(macs(theirMAC, strange))
+		a.SetPeers(macs(theirMAC))
+		a.Watch(map[Neighbor]Suspect{otherNode: suspectWith("192.0.2.12", vip)})
+		standIn := func() {
+			frames := w.until("a request for "+vip, isRequestTo(otherNode.MAC, vip))
+			request, _ := parse(frames[len(frames)-1])
+			w.send(answer(nil, hw(theirMAC), otherNode.MAC, request))
+		}
+		wait.For(t, "the suspect is silent although the stand-in answers", func() bool {
+			standIn()
+			return a.Silent()[otherNode]
+		})
+
+		a.SetPeers(nil) // the stand-in may be on the side of the majority
+		standIn()
+		wait.For(t, "the answer of a stand-in outside of the ring counts", func() bool { return !a.Silent()[otherNode] })
+		a.Watch(nil)
+		check(t, netlink.LinkDel(linkOf(t, "lan0")))
+	}
+}
