@@ -27,6 +27,11 @@ func (c *conflict) over(now time.Time) bool {
 	return c.held || now.Sub(c.heard) > conflictOver
 }
 
+// isGivenUpBy reports whether a request for the address shows that the other host no longer has it: this host asks from another address.
+func (c *conflict) isGivenUpBy(request message) bool {
+	return request.from == c.mac && request.claimed.IsValid() && request.claimed != request.requested
+}
+
 func (c *conflict) report(addr netip.Addr, ifname string) Conflict {
 	return Conflict{Addr: addr, MAC: c.mac, Interface: ifname, Held: c.held}
 }
@@ -122,6 +127,17 @@ func (p *port) recordConflict(addr netip.Addr, mac MAC, sender origin, now time.
 		return nil
 	}
 	c.reported = true
+	return c
+}
+
+// endConflict forgets the conflict for an address. It returns the conflict if it was reported. Called with the lock held.
+func (p *port) endConflict(addr netip.Addr) (over *conflict) {
+	c := p.conflicts[addr]
+	delete(p.conflicts, addr)
+	p.queue.endDefense(addr)
+	if !c.reported {
+		return nil
+	}
 	return c
 }
 

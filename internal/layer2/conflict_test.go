@@ -367,6 +367,28 @@ func TestConflictEndsWhenTheOtherHostIsSilent(t *testing.T) {
 	})
 }
 
+// A speaker that starts does not know a node without gossip. That node yields the address, and goes on asking for it.
+func TestConflictEndsWhenTheOtherHostAsksForTheAddress(t *testing.T) {
+	addr, its := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.12")
+	p := deafPort(addr.String(), "192.0.2.9")
+	var reports []bool
+	p.hooks.conflict = func(_ Conflict, begins bool) { reports = append(reports, begins) }
+	p.handle(message{from: hw(strange), claimed: addr})
+	for what, request := range map[string]message{
+		"a client's request":         {from: hw(theirMAC), claimed: its, requested: addr},
+		"a probe":                    {from: hw(strange), requested: addr, probe: true},
+		"a request from the address": {from: hw(strange), claimed: addr, requested: addr},
+	} {
+		if p.handle(request); len(p.listConflicts(nil)) != 1 {
+			t.Fatalf("%s ends the conflict", what)
+		}
+	}
+	p.handle(message{from: hw(strange), claimed: its, requested: addr})
+	if left := p.listConflicts(nil); len(left) > 0 || !slices.Equal(reports, []bool{true, false}) {
+		t.Errorf("the conflicts are %v after the reports %v, want a begin and an end", left, reports)
+	}
+}
+
 // While this node was paused, a host that claimed its address has taken it over.
 func TestConflictIsReportedAgainWhenTheAddressIsLost(t *testing.T) {
 	addr := netip.MustParseAddr("192.0.2.1")

@@ -99,11 +99,7 @@ func (p *port) finishProbes(s step, now time.Time) (over *conflict, answered boo
 		p.addrs[s.addr] = st
 	}
 	if c := p.conflicts[s.addr]; c != nil && c.over(now) {
-		delete(p.conflicts, s.addr)
-		p.queue.endDefense(s.addr)
-		if c.reported {
-			return c, false
-		}
+		return p.endConflict(s.addr), false
 	}
 	return nil, false
 }
@@ -202,7 +198,7 @@ func (p *port) handler() func(frame []byte) {
 // handle handles a message about an address that the port has or probes for. It returns the MAC for the answer, if any.
 func (p *port) handle(m message) (mac MAC, answer bool) {
 	now, sender := time.Now(), p.node.originOf(m.from)
-	var begins *conflict
+	var begins, over *conflict
 	var ended, answered bool
 	p.mu.Lock()
 	p.recordRun(now)
@@ -220,6 +216,9 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 			addr, begins = m.requested, p.yield(m.requested, m.from, sender, now)
 		case !st.probing:
 			mac, answer = st.mac, true
+			if c := p.conflicts[m.requested]; c != nil && c.isGivenUpBy(m) {
+				over = p.endConflict(m.requested)
+			}
 		case m.probe && sender == outsider:
 			// Both want to use the address (RFC 5227, section 2.1.1).
 			addr = m.requested
@@ -229,6 +228,9 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 	p.mu.Unlock()
 	if begins != nil {
 		p.hooks.conflict(begins.report(addr, p.link.Name), true)
+	}
+	if over != nil {
+		p.hooks.conflict(over.report(m.requested, p.link.Name), false)
 	}
 	if answered {
 		p.hooks.changed()
