@@ -52,9 +52,21 @@ func (s *State) RoutedBy(addr netip.Addr, services []types.NamespacedName) (out 
 
 // HasPeer reports whether a node has a BGP peer. If its speaker is away, only a peer with graceful restart counts, because it keeps the routes.
 func (s *State) HasPeer(name string) bool {
-	n, away := s.Nodes[name], s.Members[name].Away
+	away := s.Members[name].Away
+	return s.hasPeerWith(name, func(peer config.BGPPeer) bool { return !away || peer.GracefulRestart != nil })
+}
+
+// MayHaveLostRoutes reports whether a node's speaker is away, and no router is sure to keep its routes. Many routers drop them
+// despite graceful restart when BFD fails.
+func (s *State) MayHaveLostRoutes(name string) bool {
+	keepsRoutes := func(peer config.BGPPeer) bool { return peer.GracefulRestart != nil && peer.BFD == nil }
+	return s.Members[name].Away && !s.hasPeerWith(name, keepsRoutes)
+}
+
+func (s *State) hasPeerWith(name string, property func(config.BGPPeer) bool) bool {
+	labels := s.Nodes[name].Labels
 	return slices.ContainsFunc(s.Config.BGPPeers, func(peer config.BGPPeer) bool {
-		return !peer.Disabled && peer.SelectsNode(n.Labels) && (!away || peer.GracefulRestart != nil)
+		return !peer.Disabled && peer.SelectsNode(labels) && property(peer)
 	})
 }
 

@@ -247,6 +247,9 @@ func (r *Planner) judge(addr netip.Addr, name string) election.Result {
 	}
 	var all []election.Candidate
 	for other := range r.cluster.Nodes {
+		if other != name && r.cluster.MayHaveLostRoutes(other) { // if all others left the address to it, it might have no route
+			continue
+		}
 		if some, _ := r.cluster.Serves(other, addr); some {
 			c, _ := r.cluster.Router(addr, other)
 			all = append(all, c)

@@ -293,6 +293,10 @@ func TestRoutersSendNothingToANodeThatServesWorse(t *testing.T) {
 			nodes(node("n1", drained))
 		}, after: "n1"},
 		{name: "with a graceful restart they do", do: func() { s.SetConfig(bgpConfig(t, lan, all, fmt.Sprintf(tor, ", gracefulRestart: {}"))) }, after: "n2 n3"},
+		{name: "with BFD too, that is not certain", do: func() {
+			s.SetConfig(bgpConfig(t, lan, all, "BFDProfile fast {}", fmt.Sprintf(tor, ", gracefulRestart: {}, bfdProfile: fast")))
+		}, atOnce: "n1 n2 n3", after: "n1 n2 n3"},
+		{name: "without BFD again", do: func() { s.SetConfig(bgpConfig(t, lan, all, fmt.Sprintf(tor, ", gracefulRestart: {}"))) }, after: "n2 n3"},
 		{name: "the others are back, and have no session with a router", do: func() { s.SetMembers(n1, unheard(n2), unheard(n3)) }, after: "n1 n2 n3"},
 		{name: "now n3 has one", do: func() { s.SetMembers(n1, unheard(n2), n3) }, after: "n2 n3"},
 	} {
