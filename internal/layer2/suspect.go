@@ -124,7 +124,7 @@ func (p *port) askSuspects(b []byte) (wait time.Duration) {
 	wait = forever
 	p.mu.Lock()
 	p.recordRun(now)
-	witnesses := p.witnesses()
+	witnesses := p.suspects.witnesses(p.neighbors.known)
 	spare := p.queue.spare(now) - len(witnesses)
 	for _, mac := range p.suspects.byTurn() {
 		s := p.suspects[mac]
@@ -160,11 +160,11 @@ func (p *port) askSuspects(b []byte) (wait time.Duration) {
 	return wait
 }
 
-// witnesses returns the most useful neighbors that are no suspects. Called with the lock held.
-func (p *port) witnesses() []host {
-	all := slices.DeleteFunc(slices.Clone(p.neighbors.known), func(h host) bool { return p.suspects[h.mac] != nil })
-	slices.SortFunc(all, func(x, y host) int { return cmp.Or(cmp.Compare(y.kind, x.kind), y.heard.Compare(x.heard)) })
-	return all[:min(len(all), maxWitnesses)]
+// witnesses returns the most useful neighbors that are no suspects.
+func (all suspects) witnesses(neighbors []host) []host {
+	others := slices.DeleteFunc(slices.Clone(neighbors), func(h host) bool { return all[h.mac] != nil })
+	slices.SortFunc(others, func(x, y host) int { return cmp.Or(cmp.Compare(y.kind, x.kind), y.heard.Compare(x.heard)) })
+	return others[:min(len(others), maxWitnesses)]
 }
 
 // ask records a request, and whether the one before counts as unanswered. It reports whether the suspect has become silent.
