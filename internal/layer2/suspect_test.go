@@ -123,11 +123,9 @@ func TestLateStandInIsNoSignOfLife(t *testing.T) {
 		a.SetPeers(macs(theirMAC, strange))
 		a.SetPeers(macs(theirMAC))
 		a.Watch(map[Neighbor]Suspect{otherNode: suspectWith("192.0.2.12", vip)})
-		standIn := func() {
-			frames := w.until("a request for "+vip, isRequestTo(otherNode.MAC, vip))
-			request, _ := parse(frames[len(frames)-1])
-			w.send(answer(nil, hw(theirMAC), otherNode.MAC, request))
-		}
+		frames := w.until("a request for "+vip, isRequestTo(otherNode.MAC, vip))
+		request, _ := parse(frames[len(frames)-1])
+		standIn := func() { w.send(answer(nil, hw(theirMAC), otherNode.MAC, request)) }
 		wait.For(t, "the suspect is silent although the stand-in answers", func() bool {
 			standIn()
 			return a.Silent()[otherNode]
