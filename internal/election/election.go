@@ -84,6 +84,7 @@ type Field struct {
 	candidates []Candidate // by name
 	best       *Candidate  // one with the best standing and weight; nil if there are no heirs
 	heirs      []string    // see Result
+	eligible   int         // how many candidates could claim the address
 	steer      bool        // all heirs do
 	pods       []string    // see WithPods
 }
@@ -99,6 +100,7 @@ func NewField(candidates []Candidate) *Field {
 		if !c.mayInherit() {
 			continue
 		}
+		f.eligible++
 		if f.best != nil {
 			order := c.compare(f.best)
 			if order > 0 {
@@ -125,6 +127,9 @@ func (f *Field) IsAmongBest(node string) bool {
 	c := f.Candidate(node)
 	return c != nil && c.mayInherit() && c.compare(f.best) == 0
 }
+
+// HasWorse reports whether a node that is worse than the heirs could claim the address too.
+func (f *Field) HasWorse() bool { return len(f.heirs) < f.eligible }
 
 // Candidate returns the candidate of this name, or nil.
 func (f *Field) Candidate(node string) *Candidate {

@@ -17,6 +17,10 @@ const (
 	// askPatience replaces patience for an heir that has to probe the link first: with three probes, each with time for an answer.
 	askPatience = time.Second
 
+	// newPatience replaces patience for the first heir of a new address if a later one is worse, such as a node without pods.
+	// The address has no clients yet, and might stay with that node only because the first one was busy.
+	newPatience = 3 * time.Second
+
 	// unevenTime is how long an owner must have more than its share before another node takes an address from it. A node that has just
 	// returned may fail again.
 	unevenTime = 5 * time.Second
@@ -68,20 +72,30 @@ func (p *Planner) resumes(a *address) bool {
 }
 
 // turn returns how many heirs have not claimed an address in their time, or -1 if the time of the first one has not begun.
-func (p *Planner) turn(a *address, now time.Time) int {
+// next is when the turn after it begins.
+func (p *Planner) turn(a *address, now time.Time) (turn int, next time.Time) {
 	opens := p.opens(a)
-	if now.Before(opens) {
-		return -1
+	first, others := p.patienceFor(a)
+	switch second := opens.Add(first); {
+	case now.Before(opens):
+		return -1, opens
+	case now.Before(second):
+		return 0, second
+	default:
+		turn = 1 + int(now.Sub(second)/others)
+		return turn, second.Add(time.Duration(turn) * others)
 	}
-	return int(now.Sub(opens) / p.patienceFor(a))
 }
 
-// patienceFor returns how long each heir of an address has for its claim.
-func (p *Planner) patienceFor(a *address) time.Duration {
-	if a.vacant.why == election.NotAlive && !p.provenDead(a) {
-		return askPatience
+// patienceFor returns how long the first heir of an address has for its claim, and each of the others.
+func (p *Planner) patienceFor(a *address) (first, others time.Duration) {
+	switch why := a.vacant.why; {
+	case why == election.Unclaimed && p.fieldOf(a).HasWorse():
+		return newPatience, patience
+	case why == election.NotAlive && !p.provenDead(a):
+		return cluster.PartingTime + askPatience, askPatience // an owner that still answers keeps the address for PartingTime
 	}
-	return patience
+	return patience, patience
 }
 
 // dispute remembers that this node claimed an address from another one, which it considered unfit or worse. If the other node claims the
@@ -136,7 +150,8 @@ func (p *Planner) heir(a *address, now time.Time) string {
 	if p.resumes(a) {
 		return p.self
 	}
-	turn, first := p.turn(a, now), p.spread.Heir(a.addr)
+	turn, _ := p.turn(a, now)
+	first := p.spread.Heir(a.addr)
 	switch {
 	case turn < 0 && a.vacant.why != election.Unclaimed: // all nodes may have the same fault, or it may be short
 		return ""
@@ -158,7 +173,7 @@ func (p *Planner) heir(a *address, now time.Time) string {
 func (p *Planner) mayClaim(a *address, why election.Reason, now time.Time) bool {
 	switch why {
 	case election.Unclaimed:
-		return p.turn(a, now) >= 0
+		return !now.Before(p.opens(a))
 	case election.LinkSilent, election.NoInterface, election.NotAlive:
 		return p.isProven(a, why, now)
 	}
@@ -215,7 +230,8 @@ func (p *Planner) setWake(a *address, now time.Time) {
 		sooner(a.unheld.Add(UnheldTime))
 	}
 	if a.vacant != nil {
-		sooner(p.opens(a).Add(time.Duration(p.turn(a, now)+1) * p.patienceFor(a)))
+		_, next := p.turn(a, now)
+		sooner(next)
 		if a.listens {
 			sooner(now.Add(hearInterval))
 		}

@@ -8,10 +8,14 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/planner/plannertest"
 )
 
 const vip = "192.0.2.100"
@@ -58,23 +62,67 @@ func TestNodeClaimsNothingBeforeItHasJoined(t *testing.T) {
 	}
 }
 
+// claimsAfter returns when a planner claims an address if no other node does. It is woken only when it asks for that.
+func claimsAfter(t *testing.T, p *node, start time.Time) time.Duration {
+	t.Helper()
+	for now := start; ; {
+		plan := p.Plan(now)
+		if len(plan.Claims) > 0 {
+			return now.Sub(start)
+		}
+		if !plan.Wake.After(now) || plan.Wake.Sub(start) > time.Minute {
+			t.Fatalf("after %v, %s wants to be woken after %v", now.Sub(start), p.Self, plan.Wake.Sub(start))
+		}
+		now = plan.Wake
+	}
+}
+
 func TestNextHeirClaimsAfterPatience(t *testing.T) {
-	s, _, _, _ := threeNodes(t)
-	s.service("shop", anywhere(vip))
-	p := s.planners["n1"]
-	// The other nodes claim nothing. n1 waits for each of them for at most patience.
-	for start := s.now; ; {
-		plan := p.Plan(s.now)
-		if len(plan.Claims) == 1 {
-			if waited := s.now.Sub(start); waited > 2*patience { // it is the third
-				t.Errorf("n1 waited for %v", waited)
+	const ms = time.Millisecond
+	for name, story := range map[string]struct {
+		claims  []election.Claim
+		service cluster.Service
+		want    []time.Duration
+	}{
+		"the owner is dead":                {claimOf("n4", 3), withPodOn("n2"), []time.Duration{0, 500 * ms, 1000 * ms}},
+		"a new address, and equal nodes":   {nil, anywhere(vip), []time.Duration{0, 500 * ms, 1000 * ms}},
+		"a new address, and a better node": {nil, withPodOn("n2"), []time.Duration{0, 3000 * ms, 3500 * ms}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, _, _, _ := threeNodes(t)
+			s.service("shop", story.service)
+			var got []time.Duration
+			for _, p := range s.planners {
+				p.Harmless = true // so that it asks no questions
+				p.SetClaims(story.claims, s.now)
+				got = append(got, claimsAfter(t, p, s.now))
 			}
-			return
-		}
-		if plan.Wake.Sub(s.now) <= 0 || plan.Wake.Sub(s.now) > patience {
-			t.Fatalf("at %v it wants to be woken at %v", s.now.Sub(start), plan.Wake.Sub(start))
-		}
-		s.now = plan.Wake
+			if slices.Sort(got); !slices.Equal(got, story.want) {
+				t.Errorf("the nodes claim the address after %v, want %v", got, story.want)
+			}
+		})
+	}
+}
+
+func withPodOn(node string) cluster.Service {
+	return clustertest.WithPods(plannertest.Service("shop", corev1.ServiceExternalTrafficPolicyCluster, vip), "a@"+node)
+}
+
+// A node that starts a pod may be too busy to read the Service as soon as the others do.
+func TestNewAddressWaitsForTheBusyNodeOfItsPod(t *testing.T) {
+	s, _, _, _ := threeNodes(t)
+	shop := withPodOn("n2")
+	for _, name := range []string{"n1", "n3"} {
+		s.planners[name].SetService(key("shop"), shop)
+	}
+	for range 20 {
+		s.agree(t)
+		s.now = s.now.Add(100 * time.Millisecond)
+	}
+	s.planners["n2"].SetService(key("shop"), shop)
+	s.agree(t)
+	if got := s.owners(t); got["n2"] != 1 {
+		t.Errorf("the owners are %v, want n2", got)
 	}
 }
 

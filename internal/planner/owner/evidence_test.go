@@ -2,6 +2,7 @@ package owner
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
@@ -103,9 +104,9 @@ func TestNodeCutOffFromTheRingTakesNothing(t *testing.T) {
 
 func TestMajorityProbesAddressesOfNodeCutOffFromTheRing(t *testing.T) {
 	s, members := twoNetworks(t)
-	asks := func(when string, take bool) {
+	asks := func(when string, take bool) map[netip.Addr]string {
 		t.Helper()
-		asked := 0
+		asked, by := 0, map[netip.Addr]string{}
 		for _, name := range []string{"n2", "n3", "n4", "n5"} {
 			p := s.planners[name]
 			plan := p.Plan(s.now)
@@ -113,6 +114,7 @@ func TestMajorityProbesAddressesOfNodeCutOffFromTheRing(t *testing.T) {
 				t.Fatalf("%s: %s claims %v without an answer", when, name, plan.Claims)
 			}
 			for _, q := range plan.Questions {
+				by[q.Addr] = name
 				if asked++; q.Take != take || p.claim(q.Addr).Node != "n1" {
 					t.Errorf("%s: %s asks %+v", when, name, q)
 				}
@@ -121,13 +123,16 @@ func TestMajorityProbesAddressesOfNodeCutOffFromTheRing(t *testing.T) {
 		if asked != 10 {
 			t.Errorf("%s: %d addresses are asked for, want n1's 10, each by one node", when, asked)
 		}
+		return by
 	}
 	for _, name := range []string{"n2", "n3", "n4", "n5"} {
 		s.planners[name].SetMembers(members[1:])
 	}
-	asks("at once", false)
+	heirs := asks("at once", false)
 	s.now = s.now.Add(cluster.PartingTime)
-	asks("when it is sure to be a majority", true)
+	if got := asks("when it is sure to be a majority", true); !maps.Equal(got, heirs) {
+		t.Errorf("the addresses are taken by %v, want their first heirs %v", got, heirs)
+	}
 	s.agree(t)
 	if d := s.Decision("n2", "192.0.2.100"); d.Owner == "n1" || d.Owner == "" {
 		t.Errorf("no host answers any more, and the decision is %+v", d)

@@ -146,6 +146,9 @@ func (w *simWorld) checkGap(s *simService) {
 			most += patience
 		}
 	}
+	if !s.served && slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.missed }) { // that may be a better node
+		most += newPatience - patience
+	}
 	if w.now-w.parted < simMeetMost+simTogether { // what becomes of an owner that the ring has lost, or had, is found out by asking
 		most += simAskAgain
 	}
