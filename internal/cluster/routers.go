@@ -57,7 +57,7 @@ func (s *State) HasPeer(name string) bool {
 }
 
 // MayHaveLostRoutes reports whether a node's speaker is away, and no router is sure to keep its routes. Many routers drop them
-// despite graceful restart when BFD fails.
+// despite graceful restart when BFD fails. HasPeer ignores that, so that a restart changes no set of serving nodes.
 func (s *State) MayHaveLostRoutes(name string) bool {
 	keepsRoutes := func(peer config.BGPPeer) bool { return peer.GracefulRestart != nil && peer.BFD == nil }
 	return s.Members[name].Away && !s.hasPeerWith(name, keepsRoutes)
