@@ -244,8 +244,8 @@ func (s steeringSetup) pickNodes(t *testing.T) (owner, other string) {
 // resetLimit is the maximum time until a client learns that its connection broke because its node died.
 const resetLimit = time.Second
 
-// killNode kills a node until the end of the test. It returns an error for each connection of another node that broke, and if
-// clients of the dead node did not learn of its death in time.
+// killNode kills a node until the end of the test. Its clients must learn of that in time. It returns an error for
+// each connection of another node that broke.
 func killNode(t *testing.T, node string, held []*probe.Holder) (errs []error) {
 	t.Helper()
 	t.Cleanup(func() { waitForNode(t, node); waitForGossip(t) })
@@ -254,24 +254,15 @@ func killNode(t *testing.T, node string, held []*probe.Holder) (errs []error) {
 	if err := cluster.Kill(t.Context(), node); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(3 * time.Second)
+	waitForData(t, held) // the connections of the dead node carry no data, so they must break
+	waitForData(t, held) // the others have survived the change of rules that ended those
 	var took []time.Duration
 	for _, h := range held {
-		r := h.Stop()
-		served := 0
-		for _, c := range r.Connections {
-			if c.Node == node {
-				served++
-			}
-		}
-		for _, b := range r.Breaks {
+		for _, b := range h.Stop().Breaks {
 			if b.Node != node {
 				errs = append(errs, fmt.Errorf("a connection on %s broke when %s died: %w", b.Node, node, b.Err))
 			}
 			took = append(took, b.At.Sub(killed))
-		}
-		if len(r.Breaks) < served {
-			errs = append(errs, fmt.Errorf("%d of %d clients of %s do not know of its death yet: %s", served-len(r.Breaks), served, node, r))
 		}
 	}
 	if len(took) == 0 {
