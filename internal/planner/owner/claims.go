@@ -17,8 +17,8 @@ const (
 	// askPatience replaces patience for an heir that has to probe the link first: with three probes, each with time for an answer.
 	askPatience = time.Second
 
-	// newPatience replaces patience for the first heir of a new address if a later one is worse, such as a node without pods.
-	// The address has no clients yet, and might stay with that node only because the first one was busy.
+	// newPatience replaces patience for the first heir of a new address if a later one is worse, such as a node without
+	// pods. The address has no clients yet, and might stay with that node only because the first one was busy.
 	newPatience = 3 * time.Second
 
 	// unevenTime is how long an owner must have more than its share before another node takes an address from it. A node that has just
@@ -93,7 +93,8 @@ func (p *Planner) patienceFor(a *address) (first, others time.Duration) {
 	case why == election.Unclaimed && p.fieldOf(a).HasWorse():
 		return newPatience, patience
 	case why == election.NotAlive && !p.provenDead(a):
-		return cluster.PartingTime + askPatience, askPatience // an owner that still answers keeps the address for PartingTime
+		// An owner that still answers keeps the address for PartingTime.
+		return cluster.PartingTime + askPatience, askPatience
 	}
 	return patience, patience
 }
