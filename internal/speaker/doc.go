@@ -39,7 +39,7 @@
 //
 // Only StartCarefully makes a speaker unproven; the field has the deadline. An unproven node reports that its service
 // path is down, so it announces only what no other node can serve. It announces no routes either until it has started.
-// Parts see changes.proven.
+// If it is reached before it steers, it waits for that too, at most for steeringPatience. Parts see changes.proven.
 //
 // Only SteerBy holds routes back; holdBack has the deadline, and steers can only bring it forward. Until then, the
 // speaker announces nothing by BGP, and is not ready if its node has a BGP peer.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -39,6 +40,9 @@ func (l *Loop) proven(now time.Time) bool {
 	}
 	hasReached := func(m gossip.Member) bool { return slices.Contains(m.Health.Reached, l.node) }
 	reached := slices.ContainsFunc(slices.Collect(maps.Values(l.state.Members)), hasReached)
+	if reached && l.mayBeginToSteer() { // until it does, it would reset the connections of other nodes
+		reached, l.unproven = false, sooner(l.unproven, now.Add(steeringPatience))
+	}
 	// A new cluster has nothing to serve, and its nodes then start alike.
 	nothingToServe := len(l.state.Nodes) > 0 && len(l.state.Holders) == 0
 	if !now.Before(l.unproven) || nothingToServe || reached {
@@ -47,7 +51,15 @@ func (l *Loop) proven(now time.Time) bool {
 	return l.unproven.IsZero()
 }
 
-// steeringPatience is how long a speaker that starts announces nothing by BGP because its node does not steer yet.
+// mayBeginToSteer reports whether this node does not steer, but could within seconds. The container finds the rules of
+// kube-proxy a little after they work.
+func (l *Loop) mayBeginToSteer() bool {
+	status := l.published.steering
+	fault := status.SteeringFault()
+	return !status.Steers() && (!fault.Exists() || fault.Reason == v1beta1.ReasonNoKubeProxy)
+}
+
+// steeringPatience is how long a speaker that starts waits for its node to steer.
 const steeringPatience = 5 * time.Second
 
 // updateHold updates until when this node announces nothing by BGP. Routers send a new node packets of connections that

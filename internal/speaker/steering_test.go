@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/serving"
 	"heraldlb.io/herald/internal/reports"
@@ -77,6 +79,39 @@ func TestRoutesWaitUntilTheNodeSteers(t *testing.T) {
 		if l.step(); len(routers.peers) == 0 {
 			t.Errorf("the node steers: %t, and no router receives routes", comes)
 		}
+	}
+}
+
+// After a boot, another node can reach a Service through this one before the container has found the rules of kube-proxy.
+func TestNodeThatHasJustStartedTakesPartOnceItSteers(t *testing.T) {
+	for _, c := range []struct {
+		story  string
+		status steering.Status
+		waits  bool
+	}{
+		{"it steers", steers, false},
+		{"the probes are not back yet", probing, true},
+		{"the network drops them", filtered, false},
+		{"kube-proxy is still unknown, or eBPF replaces it", refusing, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, container := speakingLoop(t, &fakeBGP{}, false), &fakeSteering{status: refusing}
+			l.SteerBy(container)
+			l.StartCarefully()
+			n2 := alive("n2", on("eth0", "192.0.2.0/24"))
+			l.ring.(*fakeRing).become(nil, n2)
+			l.step()
+			time.Sleep(2 * steeringPatience) // kube-proxy starts late
+			container.status, n2.Health.Reached = c.status, []string{"n1"}
+			l.state.SetMembers([]gossip.Member{n2})
+			if l.step(); l.health.ServicePathDown != c.waits {
+				t.Errorf("%s: the node waits: %t, want %t", c.story, l.health.ServicePathDown, c.waits)
+			}
+			time.Sleep(steeringPatience)
+			if l.step(); l.health.ServicePathDown {
+				t.Errorf("%s: the node never takes part", c.story)
+			}
+		})
 	}
 }
 
