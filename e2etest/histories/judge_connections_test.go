@@ -21,6 +21,8 @@ const (
 	endpointsFollow = 40 * time.Second
 	// answerTime is how long a connection has to show that it is alive or reset.
 	answerTime = 5 * time.Second
+	// holderSkipped limits the time until searches skip a node that has stopped: see Probes in docs/steering.md.
+	holderSkipped = 3 * time.Second
 	// containerRestart limits the time until the liveness probe restarts a frozen steering container. Until then, a
 	// further fault can make connections hang: see docs/steering.md.
 	containerRestart = 20 * time.Second
@@ -29,11 +31,12 @@ const (
 // judgeConnections finds connections that end worse than they would without the steering container, or than it promises. It
 // first waits for the cluster to settle, which new connections show.
 func (p *player) judgeConnections(step plan.Step) {
+	searchesWork := time.Now().Add(holderSkipped)
 	var served map[plan.Service]time.Time
 	if step.After.Serves() {
 		served = p.waitUntilServed(step.After)
 	}
-	outcomes := p.outcomes(step, served)
+	outcomes := p.outcomes(step, served, searchesWork)
 	p.clients.updateEntries()
 
 	worse := map[violation][]*connection{}
@@ -90,7 +93,9 @@ func (p *player) waitUntilServed(state plan.State) map[plan.Service]time.Time {
 }
 
 // outcomes finds out at the same time what has become of all held connections. Those that may hang get less time.
-func (p *player) outcomes(step plan.Step, served map[plan.Service]time.Time) map[*connection]plan.Outcome {
+func (p *player) outcomes(
+	step plan.Step, served map[plan.Service]time.Time, searchesWork time.Time,
+) map[*connection]plan.Outcome {
 	var mu sync.Mutex
 	var checks sync.WaitGroup
 	outcomes := map[*connection]plan.Outcome{}
@@ -98,6 +103,9 @@ func (p *player) outcomes(step plan.Step, served map[plan.Service]time.Time) map
 	for _, c := range p.clients.all() {
 		wait := connectTimeout
 		if since, ok := served[c.Service]; ok && step.Least(c.Connection) > plan.Hangs {
+			if step.StallsSearch(c.Connection) && since.Before(searchesWork) {
+				since = searchesWork
+			}
 			wait = answerTime + max(0, time.Until(c.nextRetransmission(since)))
 			if step.After.Frozen(plan.Steering) && step.Least(c.Connection) == plan.Reset {
 				wait += 2 * containerRestart // TCP doubles its pauses

@@ -127,6 +127,13 @@ func (s Step) Tells(c Connection) bool {
 	return stopsInOrder && s.Before.Container && s.Before.runningNodesAreSound() && c.Use != Fresh && c.Use != Outgoing
 }
 
+// StallsSearch reports whether the search for a connection can pass a node that the step takes off the network. Its packets are
+// lost until that node is skipped. New connections do not show this, because nobody searches for them.
+func (s Step) StallsSearch(c Connection) bool {
+	passedOn := slices.ContainsFunc(c.Entries, func(entry string) bool { return entry != c.Node })
+	return passedOn && s.Before.Container && s.Disconnects() && !s.Ends
+}
+
 // mayHang reports whether a connection that breaks can also hang without the container.
 func (s Step) mayHang(c Connection) bool {
 	switch {

@@ -64,3 +64,28 @@ func TestFailureOfTheContainerExcusesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyALostNodeStallsSearches(t *testing.T) {
+	halt := Event{Kind: Halt, Nodes: []string{"n1"}}
+	restart := Event{Kind: Halt, Nodes: []string{"n1"}, Ends: true}
+	moved := Connection{Node: "n2", Entries: []string{"n2", "n3"}}
+	direct := Connection{Node: "n2", Entries: []string{"n2"}}
+	for _, tc := range []struct {
+		name      string
+		event     Event
+		container bool
+		c         Connection
+		want      bool
+	}{
+		{"another node halts", halt, true, moved, true},
+		{"its packets enter at its own node", halt, true, direct, false},
+		{"there is no container", halt, false, moved, false},
+		{"the node returns", restart, true, moved, false},
+		{"another node is drained", Event{Kind: Drain, Nodes: []string{"n1"}}, true, moved, false},
+	} {
+		step := Step{Event: tc.event, Before: State{Container: tc.container}}
+		if got := step.StallsSearch(tc.c); got != tc.want {
+			t.Errorf("%s: the search stalls: %v, want %v", tc.name, got, tc.want)
+		}
+	}
+}
