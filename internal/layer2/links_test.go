@@ -40,6 +40,7 @@ func TestRenamedInterfaceStillAnswers(t *testing.T) {
 		t.Errorf("the address is at %v, want %v", mac, ourMAC)
 	}
 	w := n.tap("lan0")
+	w.answersBefore("192.0.2.100", "192.0.2.100") // the first requests on a link that has just come up can be lost
 	w.askARP("192.0.2.2", "203.0.113.1", ethernet.Broadcast)
 	if got := w.answersBefore("192.0.2.100", "203.0.113.1"); got != 1 {
 		t.Errorf("the address for the new name was answered %d times, want once", got)

@@ -60,13 +60,15 @@ func (w *wire) askNDP(sender, target string, toIP netip.Addr, to net.HardwareAdd
 // sends a request for the address fence and waits for the answer.
 func (w *wire) answersBefore(fence, addr string) int {
 	w.t.Helper()
-	w.again = func() { w.askARP("192.0.2.99", fence, ethernet.Broadcast) } // like a client: a speaker that has not heard any host for a while does not answer
+	const asker = "192.0.2.99" // the neighbor's kernel has the same MAC, and may have asked for the fence too
+	// Like a client: a speaker that has not heard any host for a while does not answer.
+	w.again = func() { w.askARP(asker, fence, ethernet.Broadcast) }
 	defer func() { w.again = nil }()
 	w.again()
 	n := 0
 	for _, f := range w.until("the answer for "+fence, func(f []byte) bool {
 		p, ok := isARP(f, arp.OperationReply, fence)
-		return ok && bytes.Equal(p.TargetHardwareAddr, w.mac)
+		return ok && bytes.Equal(p.TargetHardwareAddr, w.mac) && p.TargetIP.String() == asker
 	}) {
 		if p, ok := isARP(f, arp.OperationReply, addr); ok && bytes.Equal(p.TargetHardwareAddr, w.mac) {
 			n++
