@@ -7,7 +7,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -195,19 +194,11 @@ func TestListAddressesCostsOneRequest(t *testing.T) {
 		check(t, h.NL.LinkSetName(there, l.Name))
 		check(t, netlink.AddrAdd(l, nettest.Address(t, fmt.Sprintf("10.0.%d.1/32", i))))
 	}
-	shortest := func(f func()) time.Duration {
-		least := time.Hour
-		for range 20 {
-			began := time.Now()
-			f()
-			least = min(least, time.Since(began))
-		}
-		return least
-	}
-	once := shortest(func() { _, err := netlink.AddrList(nil, netlink.FAMILY_ALL); check(t, err) })
-	ours := shortest(func() { _, err := listAddresses(); check(t, err) })
-	if t.Logf("%v, and %v for one request to the kernel", ours, once); ours > 5*once {
-		t.Errorf("for %d interfaces, listAddresses takes %v, and one request to the kernel takes %v", pods, ours, once)
+	// Each request allocates its whole answer. Unlike time, that does not depend on what else the machine does.
+	once := testing.AllocsPerRun(5, func() { _, err := netlink.AddrList(nil, netlink.FAMILY_ALL); check(t, err) })
+	ours := testing.AllocsPerRun(5, func() { _, err := listAddresses(); check(t, err) })
+	if ours > 1.5*once {
+		t.Errorf("for %d interfaces, listAddresses makes %v allocations, and one request to the kernel %v", pods, ours, once)
 	}
 }
 
