@@ -38,11 +38,15 @@ func TestTheGatewaysAddressStaysItsOwn(t *testing.T) {
 		t.FailNow() // the following steps would test a node's address
 	}
 
-	for _, n := range nodes {
+	// Other nodes learn of the end of a drain by gossip. Until then, they disagree about the next owner, and an address can
+	// move twice. So a drain ends only when that node is the only one left.
+	for i, n := range nodes {
 		w = s.watch().waitForReplies()
+		if i == len(nodes)-1 {
+			s.api.EditNode(nodes[0], func(node *corev1.Node) { delete(node.Annotations, owner.AnnotationDrain) })
+		}
 		s.api.EditNode(n, func(node *corev1.Node) { node.Annotations = map[string]string{owner.AnnotationDrain: "true"} })
 		w.waitUntilGone(n)
-		s.api.EditNode(n, func(node *corev1.Node) { delete(node.Annotations, owner.AnnotationDrain) })
 		w.check(leaves(n))
 	}
 
