@@ -72,14 +72,14 @@ func (s Service) Of(addr netip.Addr) Backends {
 // assigns none.
 func ServiceOf(svc *corev1.Service, observes bool) Service {
 	out := Service{
-		UID: svc.UID, CreationTimestamp: svc.CreationTimestamp.Time, Held: service.GivenTo(svc), Labels: svc.Labels,
+		UID: svc.UID, CreationTimestamp: svc.CreationTimestamp.Time, Held: service.AddressesOf(svc).From(service.Virtual), Labels: svc.Labels,
 		Affinity: svc.Spec.SessionAffinity == corev1.ServiceAffinityClientIP,
 		SameNode: ptr.Deref(svc.Spec.TrafficDistribution, "") == corev1.ServiceTrafficDistributionPreferSameNode,
 		local:    svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
 		selector: len(svc.Spec.Selector) > 0,
 	}
 	if observes {
-		out.Held = service.HeldBy(svc)
+		out.Held = service.AddressesOf(svc).From(service.Virtual, service.Foreign)
 	}
 	out.Egress, _ = service.Egress(svc)
 	for _, p := range svc.Spec.Ports {

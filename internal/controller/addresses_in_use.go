@@ -153,9 +153,9 @@ func (b *state) setUses(svc *corev1.Service, theirs []string) {
 	key, rival := keyOf(svc), false
 	foreign := b.services[key] == nil && svc.Spec.Type == corev1.ServiceTypeLoadBalancer
 	if foreign {
-		for _, h := range service.HeldBy(svc) {
+		for _, h := range service.AddressesOf(svc).From(service.Virtual, service.Foreign) {
 			theirs = append(theirs, h.Addr.String())
-			rival = rival || h.Given
+			rival = rival || h.Origin != service.Foreign
 		}
 	}
 	external := service.ExternalIPs(svc)

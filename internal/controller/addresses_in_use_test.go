@@ -349,7 +349,7 @@ func TestOldStatusIsRemovedFromServiceOfAnotherClass(t *testing.T) {
 			classed("example.com/other")(svc)
 		})
 		w.EditServiceStatus("web", "moved", showing(corev1.LoadBalancerIngress{IP: "203.0.113.9"}))
-		if given := service.GivenTo(w.Service("web", "moved")); len(given) > 0 {
+		if given := service.AddressesOf(w.Service("web", "moved")).From(service.Virtual); len(given) > 0 {
 			t.Errorf("%v counts as assigned by Herald", given)
 		}
 		w.start("")
@@ -449,7 +449,7 @@ func TestUpgradeKeepsOnlyAddressesThatHeraldAssigned(t *testing.T) {
 		w.shows("replaced", "198.51.100.11 False:ServedByOther")
 		w.shows("kept", "203.0.113.7 @lan True:AddressAssigned")
 		w.shows("went back", "203.0.113.8 @lan True:AddressAssigned")
-		if given := service.GivenTo(w.Service("web", "replaced")); len(given) > 0 {
+		if given := service.AddressesOf(w.Service("web", "replaced")).From(service.Virtual); len(given) > 0 {
 			t.Errorf("%v counts as assigned by Herald", given)
 		}
 	})

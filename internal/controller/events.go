@@ -63,7 +63,7 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 		}
 	}
 	if !want.OthersIngress {
-		for _, h := range service.Listed(e.svc) {
+		for _, h := range append(service.AddressesOf(e.svc).From(service.Virtual, service.Foreign), recorded(e.svc).Addresses.From(service.OnNode)...) {
 			if !explained[h.Addr] && !slices.Contains(want.Addresses, h.Addr) {
 				all = append(all, event{false, eventAddressReleased, released(e.svc, h.Addr, want.Addresses), []netip.Addr{h.Addr}, ""})
 			}
@@ -82,7 +82,7 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 		all = append(all, event{true, eventAllocationFailed, c.Message, nil, c.Reason})
 	}
 	for _, ignored := range service.Ignored(e.svc) {
-		if want.Allocated != nil && !slices.Contains(service.AllocationOf(e.svc).Ignored, ignored.Name) {
+		if want.Allocated != nil && !slices.Contains(recorded(e.svc).Ignored, ignored.Name) {
 			all = append(all, event{true, eventAnnotationIgnored, ignored.String(), nil, ""})
 		}
 	}
@@ -115,7 +115,7 @@ func neverAnnounced(c, had *metav1.Condition) bool {
 
 // released returns the reason why a Service loses addr while it is to have the addresses now.
 func released(svc *corev1.Service, addr netip.Addr, now []netip.Addr) string {
-	if slices.ContainsFunc(service.OnNodes(svc), func(h service.Held) bool { return h.Addr == addr }) {
+	if slices.ContainsFunc(recorded(svc).Addresses.From(service.OnNode), func(h service.Held) bool { return h.Addr == addr }) {
 		return fmt.Sprintf("%v is removed: its node no longer serves the Service", addr)
 	}
 	for _, other := range now {
@@ -132,10 +132,13 @@ func condition(e *serviceState) *metav1.Condition {
 	c := &metav1.Condition{Type: service.ConditionAllocated}
 	c.Status, c.Reason = verdict(e)
 	allocated := c.Status == metav1.ConditionTrue
-	c.Message = service.AllocationMessage(allocated, heldOf(e.leases), e.refusal, service.Ignored(e.svc))
+	held := heldOf(e.leases)
 	if e.nodePool != "" {
-		c.Message = service.OnNodesMessage(heldOf(e.leases), e.refusal, service.Ignored(e.svc))
+		for i := range held {
+			held[i].Origin = service.OnNode
+		}
 	}
+	c.Message = service.AllocationMessage(allocated, held, e.refusal, e.req.Ignored)
 	return c
 }
 
@@ -166,7 +169,7 @@ func spell(leases []ipam.Lease) string { return service.FormatAddresses(heldOf(l
 
 func heldOf(leases []ipam.Lease) (all []service.Held) {
 	for _, l := range leases {
-		all = append(all, service.Held{Addr: l.Addr, Pool: l.Pool, Given: true})
+		all = append(all, service.Held{Addr: l.Addr, Pool: l.Pool, Origin: service.Virtual})
 	}
 	return all
 }

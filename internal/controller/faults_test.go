@@ -247,7 +247,7 @@ func TestServiceWithRevertedAnnotationsStaysServed(t *testing.T) {
 			}
 			w.EditService("web", "a", func(svc *corev1.Service) {
 				svc.Annotations[service.AnnotationAllocated], svc.Annotations[service.AnnotationPool] = "192.0.2.170", "old"
-				if len(service.GivenTo(svc)) != 1 {
+				if len(service.AddressesOf(svc).From(service.Virtual)) != 1 {
 					withdrawn.Store(true)
 				}
 			})

@@ -19,7 +19,7 @@ import (
 // Services holds is replaced. Any other address belongs to another load balancer: then all of them stay, and Herald assigns none,
 // because both would announce the Service. The exception are addresses that ServiceLB left: see abandoned.
 func (b *state) checkForeign(e *serviceState) {
-	had := len(e.foreign) == 0 && len(service.Given(e.svc)) > 0 // only Herald removes this condition
+	had := len(e.foreign) == 0 && len(recorded(e.svc).Addresses) > 0 // only Herald removes this condition
 	e.foreign = nil
 	if e.leaving || b.abandoned(e.svc) {
 		b.setUses(e.svc, nil)
@@ -91,7 +91,7 @@ func (b *state) mustFinalize(svc *corev1.Service) bool {
 
 // foreignRequest returns a request that only holds the addresses that Herald did not assign.
 func foreignRequest(req service.Request) service.Request {
-	req.Held = slices.DeleteFunc(slices.Clone(req.Held), func(h service.Held) bool { return h.Given })
+	req.Held = slices.DeleteFunc(slices.Clone(req.Held), func(h service.Held) bool { return h.Origin != service.Foreign })
 	return req
 }
 
@@ -109,7 +109,7 @@ func (b *state) replaceWithForeign(e *serviceState, theirs service.Held) {
 
 // wasServed reports whether Herald has assigned addresses to a Service, even if another client has replaced them since.
 func wasServed(svc *corev1.Service) bool {
-	return len(service.Given(svc))+len(service.OnNodes(svc)) > 0 || service.AllocationOf(svc).Replaced
+	return len(recorded(svc).Addresses) > 0 || recorded(svc).Replaced
 }
 
 // servedByOther returns the refusal for a Service whose addresses another client wrote.

@@ -241,7 +241,7 @@ func (w *world) noAddressTwice() {
 	w.t.Helper()
 	holders := map[netip.Addr]string{}
 	for _, svc := range w.Services() {
-		for _, h := range service.HeldBy(svc) {
+		for _, h := range service.AddressesOf(svc).From(service.Virtual, service.Foreign) {
 			if other, taken := holders[h.Addr]; taken {
 				w.t.Errorf("%v is shown by %s and by %s", h.Addr, other, svc.Name)
 			}

@@ -249,13 +249,13 @@ func (c *twoClasses) rest() {
 		if before := c.settled[key]; before != "" && shownBy(svc) != before && svc.Annotations[service.AnnotationAddresses] == "" {
 			c.Fatalf("%v lost its addresses %q without an edit: %s", key, before, c.state())
 		}
-		if delete(c.settled, key); len(service.GivenTo(svc)) > 0 {
+		if delete(c.settled, key); len(service.AddressesOf(svc).From(service.Virtual)) > 0 {
 			c.settled[key] = shownBy(svc)
 		}
 		if theirs, ok := c.theirs[key]; ok && shownBy(svc) != theirs {
 			c.Fatalf("%v showed %s of another load balancer, and now shows %s", key, theirs, shownBy(svc))
 		}
-		for _, h := range service.GivenTo(svc) {
+		for _, h := range service.AddressesOf(svc).From(service.Virtual) {
 			if other, taken := holders[h.Addr]; taken {
 				c.Fatalf("%v is assigned to %v and to %v: %s", h.Addr, other, key, c.state())
 			}

@@ -22,7 +22,7 @@ func TestIgnoredAnnotationIsReportedAndChangesNothing(t *testing.T) {
 		if got, want := service.Condition(svc).Message, "Holds 192.0.2.0 from pool lan; "+text; got != want {
 			t.Errorf("the condition says %q, want %q", got, want)
 		}
-		if held := service.Given(svc); len(held) != 1 || held[0].Pool != "lan" {
+		if held := service.AddressesOf(svc).From(service.Virtual); len(held) != 1 || held[0].Pool != "lan" {
 			t.Errorf("the next controller would read %v from the condition", held)
 		}
 	})

@@ -76,7 +76,7 @@ func TestEachPortOnNodesHasOneService(t *testing.T) {
 		w.shows("old", onBothNodes)
 		w.service("shop", onPort(80))
 		w.shows("shop", onBothNodes)
-		if given := service.Given(w.Service("web", "shop")); given != nil {
+		if given := service.AddressesOf(w.Service("web", "shop")).From(service.Virtual); given != nil {
 			t.Errorf("speakers would announce %v", given)
 		}
 

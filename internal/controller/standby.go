@@ -106,8 +106,8 @@ func (s standby) addressesExcept(nodes []string) map[netip.Addr]bool {
 // keepLiveNodes removes the addresses of nodes that are not alive from a Service, unless a family would have none left.
 // The next leader updates the conditions, and records the event.
 func (s standby) keepLiveNodes(ctx context.Context, svc *corev1.Service, alive map[netip.Addr]bool) error {
-	listed := service.OnNodes(svc)
-	if len(listed) == 0 || len(service.HeldBy(svc)) > 0 || !service.OfClass(svc, s.class) {
+	listed := recorded(svc).Addresses.From(service.OnNode)
+	if len(listed) == 0 || len(service.AddressesOf(svc).From(service.Virtual, service.Foreign)) > 0 || !service.OfClass(svc, s.class) {
 		return nil
 	}
 	var kept []netip.Addr

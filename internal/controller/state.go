@@ -188,10 +188,10 @@ func (b *state) addService(svc *corev1.Service, now time.Time) *serviceState {
 		return nil
 	}
 	e := &serviceState{key: keyOf(svc), svc: svc, req: req, leaving: !ours}
-	for _, h := range service.GivenTo(svc) { // service.ConditionAnnounced is about these addresses
+	for _, h := range service.AddressesOf(svc).From(service.Virtual) { // service.ConditionAnnounced is about these addresses
 		e.leases = append(e.leases, ipam.Lease{Addr: h.Addr, Pool: h.Pool})
 	}
-	for _, h := range service.OnNodes(svc) {
+	for _, h := range recorded(svc).Addresses.From(service.OnNode) {
 		e.nodePool, e.leases = h.Pool, append(e.leases, ipam.Lease{Addr: h.Addr, Pool: h.Pool})
 	}
 	if shown := service.Announced(svc); shown != nil && (b.hasSpeakers || e.nodePool != "") {
@@ -225,7 +225,7 @@ func (b *state) hasOurStatus(svc *corev1.Service) bool {
 	case svc.Spec.Type != corev1.ServiceTypeLoadBalancer || service.OfClass(svc, b.class):
 		return true
 	default:
-		return len(service.Given(svc)) > 0 && service.IngressManager(svc) != "" && !kube.WroteIngress(svc)
+		return len(recorded(svc).Addresses) > 0 && service.IngressManager(svc) != "" && !kube.WroteIngress(svc)
 	}
 }
 
@@ -235,7 +235,7 @@ func (b *state) keepAddresses(e *serviceState) {
 		return
 	}
 	req := e.req
-	req.Held = slices.DeleteFunc(slices.Clone(req.Held), func(h service.Held) bool { return !h.Given })
+	req.Held = req.Held.From(service.Virtual)
 	for _, u := range b.alloc.Seat(req) {
 		switch u.Reason {
 		case ipam.AddressInUse:
@@ -420,7 +420,7 @@ func (b *state) desired(e *serviceState) kube.ServiceStatus {
 		return kube.ServiceStatus{OthersIngress: !service.OfClass(e.svc, b.class) || !showsOurs(e.svc), Finalize: b.mustFinalize(e.svc)}
 	}
 	s := kube.ServiceStatus{
-		OthersIngress: len(e.foreign) > 0 || len(e.leases) == 0 && b.abandoned(e.svc) && len(service.OnNodes(e.svc)) == 0,
+		OthersIngress: len(e.foreign) > 0 || len(e.leases) == 0 && b.abandoned(e.svc) && len(recorded(e.svc).Addresses.From(service.OnNode)) == 0,
 		Allocated:     condition(e), Egress: e.egress, Leased: e.leased,
 	}
 	var pools []string
@@ -451,12 +451,12 @@ func (b *state) takeChanged() []types.NamespacedName {
 }
 
 func shows(svc *corev1.Service, addr netip.Addr) bool {
-	return slices.ContainsFunc(service.Listed(svc), func(h service.Held) bool { return h.Addr == addr })
+	return slices.ContainsFunc(append(service.AddressesOf(svc).From(service.Virtual, service.Foreign), recorded(svc).Addresses.From(service.OnNode)...), func(h service.Held) bool { return h.Addr == addr })
 }
 
 // showsOurs reports whether a Service has addresses that Herald wrote.
 func showsOurs(svc *corev1.Service) bool {
-	return len(service.GivenTo(svc))+len(service.OnNodes(svc)) > 0
+	return len(service.AddressesOf(svc).Assigned()) > 0
 }
 
 func keyOf(svc *corev1.Service) types.NamespacedName {
@@ -466,4 +466,10 @@ func keyOf(svc *corev1.Service) types.NamespacedName {
 // older orders Services by age, then by name, so that the order is the same at each start.
 func older(x, y *corev1.Service) int {
 	return cmp.Or(x.CreationTimestamp.Compare(y.CreationTimestamp.Time), cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
+}
+
+// recorded returns what Herald last wrote about the addresses of a Service.
+func recorded(svc *corev1.Service) service.Allocation {
+	req, _ := service.Of(svc, "")
+	return req.Recorded
 }

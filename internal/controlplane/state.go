@@ -72,7 +72,7 @@ func resources(o Options) config.Resources {
 func (k *keeper) news(leaves bool, password string) cluster.News {
 	svc := cluster.Service{IPv4: cluster.Backends{Anywhere: true}, IPv6: cluster.Backends{Anywhere: true}}
 	for _, a := range k.Addresses {
-		svc.Held = append(svc.Held, service.Held{Addr: a, Pool: name, Given: true})
+		svc.Held = append(svc.Held, service.Held{Addr: a, Pool: name, Origin: service.Virtual})
 	}
 	nodes := map[string]cluster.Node{}
 	for _, a := range k.known {

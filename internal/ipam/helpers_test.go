@@ -126,6 +126,8 @@ func key(s string) types.NamespacedName {
 	return types.NamespacedName{Namespace: namespace, Name: name}
 }
 
+var origins = map[string]service.Origin{"found": service.Foreign, "held": service.Virtual}
+
 // request parses a Service's request, which consists of a name, families and options:
 //
 //	shop/cart 46 pool=lan address=192.0.2.7 key=k ports=80,53/UDP selector=app=cart local with=web labels=tier=front
@@ -153,7 +155,7 @@ func request(tb testing.TB, s string) service.Request {
 		case "held", "found":
 			for h := range strings.SplitSeq(value, ",") {
 				addr, pool, _ := strings.Cut(h, "@")
-				req.Held = append(req.Held, service.Held{Addr: netip.MustParseAddr(addr), Pool: pool, Given: option == "held"})
+				req.Held = append(req.Held, service.Held{Addr: netip.MustParseAddr(addr), Pool: pool, Origin: origins[option]})
 			}
 		case "restored":
 			for a := range strings.SplitSeq(value, ",") {

@@ -234,7 +234,7 @@ func result(req *service.Request, h *holder, refusal *service.Refusal) Result {
 // for all Services before any gets a new address. An address counts for the pool that contains it now. If there is none, it
 // counts for its previous pool while that exists.
 //
-// A Service keeps an address that Herald assigned (Held.Given) even if other holders may no longer share it. The later ones are
+// A Service keeps an address that Herald assigned even if other holders may no longer share it. The later ones are
 // returned too, and move when they can get another address. An address that another client assigned is kept only if a pool
 // contains it, it is not used, and the request has room for it.
 func (a *Allocator) Seat(req service.Request) []Unseated {
@@ -254,17 +254,17 @@ func (a *Allocator) seat(req *service.Request, held service.Held) Unseated {
 	switch {
 	case t != nil && h != nil && slices.Contains(t.holders, h):
 		return Unseated{}
-	case user != nil && (!held.Given || user.precedes(req.Created, req.Key)):
+	case user != nil && (held.Origin == service.Foreign || user.precedes(req.Created, req.Key)):
 		return Unseated{Held: held, Reason: AddressUsed, User: user.Name}
-	case t != nil && !held.Given && !t.admits(&req.Sharing):
+	case t != nil && held.Origin == service.Foreign && !t.admits(&req.Sharing):
 		return Unseated{Held: held, Reason: AddressInUse, Holder: t.holders[0].key}
 	}
 	p := a.pools.home(held.Addr, held.Pool, slices.Contains(req.Pools, held.Pool))
 	has := len(h.wanted(f))
 	switch {
-	case t == nil && (p == nil || !held.Given && a.pools.of(held.Addr) == nil):
+	case t == nil && (p == nil || held.Origin == service.Foreign && a.pools.of(held.Addr) == nil):
 		return Unseated{Held: held, Reason: PoolGone}
-	case has >= service.MaxAddresses || !held.Given && has >= max(1, len(slotsOf(req.Parts(), f))):
+	case has >= service.MaxAddresses || held.Origin == service.Foreign && has >= max(1, len(slotsOf(req.Parts(), f))):
 		return Unseated{Held: held, Reason: ExtraAddress}
 	case t == nil:
 		t = a.newAllocation(held.Addr, p)

@@ -623,7 +623,7 @@ func (m *model) restore() {
 					continue
 				}
 				req := s.req
-				req.Held = []service.Held{{Addr: last.addr, Pool: last.pool, Given: true}}
+				req.Held = []service.Held{{Addr: last.addr, Pool: last.pool, Origin: service.Virtual}}
 				if m.seat(req) == 0 {
 					m.seen["a Service gets a withdrawn address again"] = true
 				}
@@ -884,17 +884,17 @@ func (m *model) seat(req service.Request) (refused int) {
 			home, ok = m.home(held.Addr, held.Pool, requested)
 		}
 		_, owned := m.owner(held.Addr)
-		if held.Given && m.mustYield(&modelService{req: req}, held.Addr) {
+		if held.Origin != service.Foreign && m.mustYield(&modelService{req: req}, held.Addr) {
 			ok = false
 		}
-		if !held.Given && (!owned && len(all) == 0 || m.taken(held.Addr, req.Key) || !share(all, nil, &req.Sharing)) {
+		if held.Origin == service.Foreign && (!owned && len(all) == 0 || m.taken(held.Addr, req.Key) || !share(all, nil, &req.Sharing)) {
 			ok = false
 		}
 		has := 0
 		if s != nil {
 			has = len(s.wanted(f))
 		}
-		if !ok || !held.Given && has >= max(1, len(slotsOf(req.Parts(), f))) {
+		if !ok || held.Origin == service.Foreign && has >= max(1, len(slotsOf(req.Parts(), f))) {
 			refused++
 			continue
 		}

@@ -129,7 +129,7 @@ func (h *history) step() []types.NamespacedName {
 	default:
 		req := h.request()
 		for range rapid.IntRange(1, 2).Draw(h.T, "claims") {
-			req.Held = append(req.Held, service.Held{Addr: rapid.SampledFrom(universe).Draw(h.T, "claim"), Pool: rapid.SampledFrom(poolNames).Draw(h.T, "of pool"), Given: rapid.Bool().Draw(h.T, "given")})
+			req.Held = append(req.Held, service.Held{Addr: rapid.SampledFrom(universe).Draw(h.T, "claim"), Pool: rapid.SampledFrom(poolNames).Draw(h.T, "of pool"), Origin: origins[rapid.SampledFrom([]string{"found", "held"}).Draw(h.T, "origin")]})
 		}
 		h.seat(req)
 		return []types.NamespacedName{req.Key}
@@ -479,7 +479,7 @@ func (h *history) keepTwo() types.NamespacedName {
 	host := rapid.SampledFrom([]string{"::2", "::3", "::4"}).Draw(h.T, "host part")
 	for _, prefix := range rapid.Permutation([]string{"2001:db8::/64", "2001:db8:1::/64"}).Draw(h.T, "prefixes") {
 		addr := config.InPrefix(netip.MustParsePrefix(prefix), netip.MustParseAddr(host))
-		req.Held = append(req.Held, service.Held{Addr: addr, Pool: h.follower, Given: true})
+		req.Held = append(req.Held, service.Held{Addr: addr, Pool: h.follower, Origin: service.Virtual})
 	}
 	h.seat(req)
 	return req.Key

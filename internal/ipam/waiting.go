@@ -201,7 +201,7 @@ func (a *Allocator) restore() {
 			for _, last := range a.memory.withdrawn(w.request.Key, familyOf(name)) {
 				t := a.allocations[last.addr]
 				if len(a.users.of[last.addr]) == 0 && (t == nil || t.admits(&w.request.Sharing)) {
-					a.seat(w.request, service.Held{Addr: last.addr, Pool: last.pool, Given: true})
+					a.seat(w.request, service.Held{Addr: last.addr, Pool: last.pool, Origin: service.Virtual})
 				}
 			}
 		}

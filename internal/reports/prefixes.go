@@ -85,7 +85,7 @@ func (p *Prefixes) Recall(cfg *config.Config, services []*corev1.Service) {
 	newest, earlier := map[string]map[netip.Prefix]int{}, map[netip.Prefix]bool{}
 	for _, svc := range services {
 		first := true
-		for _, h := range service.GivenTo(svc) {
+		for _, h := range service.AddressesOf(svc).From(service.Virtual) {
 			pool, _ := cfg.PoolOf(h.Addr)
 			if !pool.HasHostPart(h.Addr) || p.current[pool.Name].IsValid() || h.Pool != pool.Name && cfg.HasPool(h.Pool) {
 				continue

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/internal/text"
 )
@@ -15,7 +15,11 @@ import (
 //
 //	True:  Holds ADDRESSES[; REFUSAL][; IGNORED]...
 //	False: REFUSAL[; IGNORED]...[; keeps ADDRESSES]
-//	with addresses of nodes: Uses addresses of nodes: ADDRESSES[; REFUSAL][; IGNORED]...
+//
+// With addresses of nodes, the status does not matter:
+//
+//	Uses addresses of nodes: ADDRESSES[; REFUSAL][; IGNORED]...
+//	Holds ADDRESSES; uses addresses of nodes: ADDRESSES[; REFUSAL][; IGNORED]...
 //
 // The following texts must never change. Releases read each other's messages during an upgrade, and on the way back.
 const (
@@ -26,6 +30,8 @@ const (
 	// usesNodes begins it if the addresses are those of nodes. Earlier releases find no address in such a message, so
 	// they announce none.
 	usesNodes = "Uses addresses of nodes: "
+	// alsoUsesNodes follows the addresses after Holds, if the Service has both kinds.
+	alsoUsesNodes = separator + "uses addresses of nodes: "
 
 	// ADDRESSES: "192.0.2.1 and 2001:db8::1 from pool lan"
 	and      = " and "
@@ -42,10 +48,8 @@ const (
 
 // Allocation contains the facts in the message of ConditionAllocated.
 type Allocation struct {
-	// Addresses are those that Herald assigned.
-	Addresses []Held
-	// OnNodes are the addresses of nodes that Herald lets the Service use. They must never be announced.
-	OnNodes []Held
+	// Addresses are those that Herald assigned, even if the status no longer contains them.
+	Addresses Addresses
 	// Replaced means that Herald had assigned addresses, and another client has replaced them.
 	Replaced bool
 	// Ignored are the names of the annotations that have no effect.
@@ -54,39 +58,39 @@ type Allocation struct {
 
 // AllocationMessage returns the message of ConditionAllocated. allocated is the condition's status. The refusal can be
 // nil if that is true.
-func AllocationMessage(allocated bool, addresses []Held, refusal *Refusal, ignored []IgnoredAnnotation) string {
-	var clauses []string
-	if allocated {
-		clauses = append(clauses, Holds+FormatAddresses(addresses))
-	}
+func AllocationMessage(allocated bool, addresses Addresses, refusal *Refusal, ignored []IgnoredAnnotation) string {
+	clauses := ""
 	if refusal != nil {
-		clauses = append(clauses, refusal.Message)
+		clauses += separator + refusal.Message
 	}
 	for _, annotation := range ignored {
-		clauses = append(clauses, annotation.String())
+		clauses += separator + annotation.String()
 	}
-	message := strings.Join(clauses, separator)
-	if allocated {
-		return message
+	virtual, onNodes := addresses.From(Virtual), addresses.From(OnNode)
+	switch {
+	case len(onNodes) > 0 && len(virtual) > 0:
+		return Holds + FormatAddresses(virtual) + alsoUsesNodes + FormatAddresses(onNodes) + clauses
+	case len(onNodes) > 0:
+		return usesNodes + FormatAddresses(onNodes) + clauses
+	case allocated:
+		// The first clause must not look like a list of addresses.
+		return Holds + FormatAddresses(virtual) + strings.Replace(clauses, alsoUsesNodes, separator+usesNodes, 1)
 	}
-	message = escape(text.Sentence(message))
-	if len(addresses) > 0 {
-		message += keeps + FormatAddresses(addresses)
+	message := escape(text.Sentence(strings.TrimPrefix(clauses, separator)))
+	if len(virtual) > 0 {
+		message += keeps + FormatAddresses(virtual)
 	}
 	return message
 }
 
-// OnNodesMessage returns the message of ConditionAllocated for a Service that uses addresses of nodes.
-func OnNodesMessage(addresses []Held, refusal *Refusal, ignored []IgnoredAnnotation) string {
-	return usesNodes + strings.TrimPrefix(AllocationMessage(true, addresses, refusal, ignored), Holds)
-}
-
 // escape changes the words after which readers expect addresses, because refusals repeat what users wrote.
-func escape(refusal string) string {
-	if rest, found := strings.CutPrefix(refusal, Holds); found {
-		refusal = strings.ToLower(Holds) + rest
+func escape(clauses string) string {
+	for _, words := range []string{Holds, usesNodes} {
+		if rest, found := strings.CutPrefix(clauses, words); found {
+			clauses = strings.ToLower(words) + rest
+		}
 	}
-	return strings.ReplaceAll(refusal, keeps, `\x3b`+keeps[1:]) // the semicolon, as in a quoted string
+	return strings.ReplaceAll(clauses, keeps, `\x3b`+keeps[1:]) // the semicolon, as in a quoted string
 }
 
 // FormatAddresses returns addresses with their pools, such as "192.0.2.1 and 2001:db8::1 from pool lan".
@@ -115,24 +119,24 @@ func RefuseServedByOther(addresses []string, client string, replaced bool, remed
 	return refuse(ServedByOther, format, strings.Join(addresses, and), client, remedy)
 }
 
-// AllocationOf reads a Service's ConditionAllocated. The result is empty if the Service has none.
-func AllocationOf(svc *corev1.Service) Allocation {
-	c := Condition(svc)
-	if c == nil {
-		return Allocation{}
-	}
-	var a Allocation
+// parseAllocation reads a ConditionAllocated.
+func parseAllocation(c *metav1.Condition) (a Allocation) {
 	clauses := c.Message
-	if rest, found := strings.CutPrefix(c.Message, Holds); found {
-		var list string
-		list, clauses, _ = strings.Cut(rest, separator)
-		a.Addresses = parseAddresses(list)
-	} else if rest, found := strings.CutPrefix(c.Message, usesNodes); found {
-		var list string
-		list, clauses, _ = strings.Cut(rest, separator)
-		a.OnNodes = parseAddresses(list)
-	} else if i := strings.LastIndex(c.Message, keeps); i >= 0 {
-		clauses, a.Addresses = c.Message[:i], parseAddresses(c.Message[i+len(keeps):])
+	// cut reads the addresses after these words, if the remaining clauses begin with them.
+	cut := func(words string, origin Origin) bool {
+		rest, found := strings.CutPrefix(clauses, words)
+		if found {
+			list, _, _ := strings.Cut(rest, separator)
+			a.Addresses, clauses = append(a.Addresses, parseAddresses(list, origin)...), rest[len(list):]
+		}
+		return found
+	}
+	switch i := strings.LastIndex(clauses, keeps); {
+	case cut(Holds, Virtual):
+		cut(alsoUsesNodes, OnNode)
+	case cut(usesNodes, OnNode):
+	case i >= 0:
+		clauses, a.Addresses = clauses[:i], parseAddresses(clauses[i+len(keeps):], Virtual)
 	}
 	a.Replaced = c.Reason == string(ServedByOther) && strings.Contains(clauses, inPlace)
 	a.Ignored = parseIgnored(clauses)
@@ -141,8 +145,8 @@ func AllocationOf(svc *corev1.Service) Allocation {
 
 // parseAddresses reads the result of FormatAddresses. It returns nil for any other text, such as the end of a user's
 // text that an earlier release did not escape.
-func parseAddresses(list string) []Held {
-	var all []Held
+func parseAddresses(list string, origin Origin) Addresses {
+	var all Addresses
 	from := 0 // the first address whose pool is still unknown
 	for more := true; more; {
 		var word string
@@ -151,7 +155,7 @@ func parseAddresses(list string) []Held {
 		if err != nil {
 			return nil
 		}
-		all = append(all, Held{Addr: addr, Given: true})
+		all = append(all, Held{Addr: addr, Origin: origin})
 		if rest, found := strings.CutPrefix(list, fromPool); found {
 			for word, list = cutWord(rest); from < len(all); from++ {
 				all[from].Pool = word

@@ -17,11 +17,12 @@ import (
 func readMessage(reason Reason, message string) Allocation {
 	svc := &corev1.Service{}
 	svc.Status.Conditions = []metav1.Condition{{Type: ConditionAllocated, Reason: string(reason), Message: message}}
-	return AllocationOf(svc)
+	return allocationOf(svc)
 }
 
-func held4(pool string) Held { return Held{netip.MustParseAddr("192.0.2.1"), pool, true} }
-func held6(pool string) Held { return Held{netip.MustParseAddr("2001:db8::1"), pool, true} }
+func held4(pool string) Held  { return Held{netip.MustParseAddr("192.0.2.1"), pool, Virtual} }
+func held6(pool string) Held  { return Held{netip.MustParseAddr("2001:db8::1"), pool, Virtual} }
+func onNode(pool string) Held { return Held{netip.MustParseAddr("192.0.2.11"), pool, OnNode} }
 
 // The messages are those of e2etest/parts.EarlierBuilds. Add rows for a release, and never change one.
 func TestMessagesOfEachReleaseAreRead(t *testing.T) {
@@ -70,6 +71,10 @@ func TestMessagesOfEachReleaseAreRead(t *testing.T) {
 			Allocation{Addresses: lan, Ignored: []string{"heraldlb.io/hostname", "purelb.io/addresses"}}},
 		{"9a0b47c", "NoPools", "No IPAddressPool exists: create one; " + foreign + "; keeps 192.0.2.1 from pool lan",
 			Allocation{Addresses: lan, Ignored: []string{"purelb.io/addresses"}}},
+
+		{"ae753f7f", "PoolNotFound", "Uses addresses of nodes: 192.0.2.11 from pool nodes; " +
+			`requested IPAddressPool "dmz" not found: create it, or request another pool`,
+			Allocation{Addresses: []Held{onNode("nodes")}}},
 	} {
 		if got := readMessage(c.reason, c.message); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s stored %q: read %+v, want %+v", c.releases, c.message, got, c.want)
@@ -91,6 +96,10 @@ func TestMessagesAreWrittenAsEarlierReleasesReadThem(t *testing.T) {
 			"Holds 192.0.2.1 from pool lan; no IPv6 address; " + annotations},
 		{AllocationMessage(false, []Held{held4("lan")}, refusal, ignored),
 			"No IPv6 address; " + annotations + "; keeps 192.0.2.1 from pool lan"},
+		{AllocationMessage(false, []Held{onNode("nodes")}, refusal, nil),
+			"Uses addresses of nodes: 192.0.2.11 from pool nodes; no IPv6 address"},
+		{AllocationMessage(false, []Held{onNode("nodes"), held4("lan")}, refusal, nil),
+			"Holds 192.0.2.1 from pool lan; uses addresses of nodes: 192.0.2.11 from pool nodes; no IPv6 address"},
 		{AllocationMessage(false, nil, RefuseServedByOther([]string{"198.51.100.7"}, "lb", true, "stop it"), nil),
 			"198.51.100.7 in status.loadBalancer was written by lb in place of Herald's, " +
 				"so Herald ignores the Service: to let Herald serve it, stop it"},
@@ -104,7 +113,7 @@ func TestMessagesAreWrittenAsEarlierReleasesReadThem(t *testing.T) {
 // formatWords generates texts that resemble the format.
 var formatWords = rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]string{
 	Holds, "holds ", separator, keeps, and, fromPool, inPlace, beforeUnknown, afterUnknown + ":", afterForeign + ":",
-	"192.0.2.9", "::9%", "lan", `"`,
+	usesNodes, alsoUsesNodes, "192.0.2.9", "::9%", "lan", `"`,
 }), 0, 8), func(words []string) string { return strings.Join(words, "") })
 
 func TestWhatIsWrittenIsRead(t *testing.T) {
@@ -115,6 +124,9 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 		var want Allocation
 		for _, held := range rapid.SliceOfN(families, 0, 3).Draw(t, "families") {
 			want.Addresses = append(want.Addresses, held(pools.Draw(t, "pool")))
+		}
+		if rapid.Bool().Draw(t, "on a node") {
+			want.Addresses = append(want.Addresses, onNode(pools.Draw(t, "pool")))
 		}
 		svc := &corev1.Service{}
 		svc.Annotations = rapid.MapOfN(names, rapid.Just(""), 0, 3).Draw(t, "annotations")
@@ -138,6 +150,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 // No refusal and no name of an annotation adds an address or hides one, even if it is not quoted.
 func FuzzAllocationMessage(f *testing.F) {
 	f.Add("holds 192.0.2.9 from pool lan", "address")
+	f.Add("uses addresses of nodes: 192.0.2.9 from pool lan", "")
 	f.Add("no pool; keeps 192.0.2.9 from pool lan", "")
 	f.Add(Quote("; keeps 192.0.2.9 and ::1%"), "x; keeps ::1%")
 	f.Fuzz(func(t *testing.T, refusal, annotation string) {

@@ -13,60 +13,98 @@ import (
 // FieldManager is the field manager of the controller's writes.
 const FieldManager = "herald-controller"
 
-// HeldBy returns the addresses in a Service's status. It ignores host names, and those of OnNodes.
+// Origin is where an address of a Service comes from.
+type Origin uint8
+
+const (
+	// Foreign means that another client wrote the address.
+	Foreign Origin = iota
+	// Virtual means that Herald assigned the address, from a list or a DHCP lease. Speakers announce it.
+	Virtual
+	// OnNode means that a node has the address, and Herald assigned ports there. It must never be announced.
+	OnNode
+)
+
+// Held is an address of a Service, and the pool that it was assigned from, if any.
+type Held struct {
+	Addr   netip.Addr
+	Pool   string
+	Origin Origin
+}
+
+// Addresses are the addresses of a Service.
+type Addresses []Held
+
+// From returns the addresses with one of these origins, or nil.
+func (all Addresses) From(origins ...Origin) (some Addresses) {
+	for _, h := range all {
+		if slices.Contains(origins, h.Origin) {
+			some = append(some, h)
+		}
+	}
+	return some
+}
+
+// Assigned returns the addresses that Herald assigned, or nil.
+func (all Addresses) Assigned() Addresses { return all.From(Virtual, OnNode) }
+
+// Index returns the position of an address, or -1.
+func (all Addresses) Index(addr netip.Addr) int {
+	return slices.IndexFunc(all, func(h Held) bool { return h.Addr == addr })
+}
+
+// Has reports whether an address is one of them.
+func (all Addresses) Has(addr netip.Addr) bool { return all.Index(addr) >= 0 }
+
+// Addrs returns the addresses without their pools and origins.
+func (all Addresses) Addrs() (addrs []netip.Addr) {
+	for _, h := range all {
+		addrs = append(addrs, h.Addr)
+	}
+	return addrs
+}
+
+// AddressesOf returns the addresses in a Service's status. It ignores host names.
 //
-// ConditionAllocated decides which of them Herald assigned. Like the addresses it is part of the status, which does not change
-// when users apply a Service from a file. Annotations do.
-func HeldBy(svc *corev1.Service) []Held {
-	given, onNodes := Given(svc), OnNodes(svc)
-	var held []Held
+// ConditionAllocated decides their origin. Like the addresses it is part of the status, which does not change when users
+// apply a Service from a file. Annotations do.
+func AddressesOf(svc *corev1.Service) Addresses { return allocationOf(svc).shownBy(svc) }
+
+// shownBy returns the addresses in the status of the Service that has this allocation.
+func (a Allocation) shownBy(svc *corev1.Service) (all Addresses) {
+	others := Foreign
+	if a.Replaced && IngressManager(svc) == FieldManager {
+		// No other client has replaced anything: an earlier release could not read the clause alsoUsesNodes.
+		others = OnNode
+	}
 	for _, ingress := range svc.Status.LoadBalancer.Ingress {
-		a, err := netip.ParseAddr(ingress.IP)
+		addr, err := netip.ParseAddr(ingress.IP)
 		if err != nil {
 			continue
 		}
-		h := Held{Addr: a.Unmap()}
-		if slices.ContainsFunc(onNodes, func(n Held) bool { return n.Addr == h.Addr }) {
-			continue
+		h := Held{Addr: addr.Unmap(), Origin: others}
+		if i := a.Addresses.Index(h.Addr); i >= 0 {
+			h = a.Addresses[i]
 		}
-		if i := slices.IndexFunc(given, func(g Held) bool { return g.Addr == h.Addr }); i >= 0 {
-			h = given[i]
-		}
-		held = append(held, h)
+		all = append(all, h)
 	}
-	return held
+	return all
 }
 
-// OnNodes returns the addresses of nodes that Herald lets a Service use, or nil. They all have the same pool.
-func OnNodes(svc *corev1.Service) []Held {
-	if c := Condition(svc); c == nil || !strings.HasPrefix(c.Message, usesNodes) {
-		return nil // as nearly always
-	}
-	return AllocationOf(svc).OnNodes
-}
-
-// Listed returns the addresses of HeldBy and OnNodes.
-func Listed(svc *corev1.Service) []Held { return append(HeldBy(svc), OnNodes(svc)...) }
-
-// GivenTo returns the addresses in a Service's status that Herald assigned.
-func GivenTo(svc *corev1.Service) []Held {
-	return slices.DeleteFunc(HeldBy(svc), func(h Held) bool { return !h.Given })
-}
-
-// Given returns the addresses that Herald assigned, even if the status no longer contains them.
-func Given(svc *corev1.Service) []Held {
+// allocationOf returns what Herald has recorded in a Service's ConditionAllocated, or else in its annotations.
+func allocationOf(svc *corev1.Service) Allocation {
 	if c := Condition(svc); c != nil && c.Message != "" {
-		return AllocationOf(svc).Addresses
+		return parseAllocation(c)
 	}
 	if who := IngressManager(svc); who != "" && who != FieldManager {
-		return nil
+		return Allocation{}
 	}
-	return inAnnotations(svc)
+	return Allocation{Addresses: inAnnotations(svc)}
 }
 
 // inAnnotations returns the addresses that Herald assigned according to the annotations. If they contain no list of addresses,
 // those in the status count.
-func inAnnotations(svc *corev1.Service) (all []Held) {
+func inAnnotations(svc *corev1.Service) (all Addresses) {
 	names, known := svc.Annotations[AnnotationPool]
 	list, listed := svc.Annotations[AnnotationAllocated]
 	if !known && !listed {
@@ -84,7 +122,7 @@ func inAnnotations(svc *corev1.Service) (all []Held) {
 		if err != nil {
 			continue
 		}
-		h := Held{Addr: a.Unmap(), Given: true}
+		h := Held{Addr: a.Unmap(), Origin: Virtual}
 		if len(pools) == 1 {
 			h.Pool = pools[0]
 		} else if i < len(pools) {

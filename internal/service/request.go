@@ -62,8 +62,20 @@ type Request struct {
 	// Sharing decides which Services may share the addresses.
 	Sharing Sharing
 
+	// Ports are the Service's ports, sorted.
+	Ports []Port
+
+	// Selector selects the Service's pods.
+	Selector labels.Set
+
 	// Held are the addresses in status.loadBalancer.
-	Held []Held
+	Held Addresses
+
+	// Recorded is what Herald last wrote about its addresses.
+	Recorded Allocation
+
+	// Ignored are the annotations that have no effect.
+	Ignored []IgnoredAnnotation
 
 	// Restored are the addresses that Herald's annotations name, if the Service has no status yet. It may come from a
 	// backup, or from a user who has copied another Service.
@@ -75,29 +87,29 @@ type Request struct {
 }
 
 // Of returns a Service's request, and whether Herald serves the Service. It does not if the Service has another type or class,
-// or is being deleted. Then the request contains only the addresses that Herald assigned, and the sharing rules. class is the
+// or is being deleted. Then the request contains only its status, ports and sharing rules. class is the
 // only load balancer class to serve. Empty means Class and Services without a class.
 func Of(svc *corev1.Service, class string) (Request, bool) {
-	key := types.NamespacedName{Namespace: svc.Namespace, Name: svc.Name}
-	if !OfClass(svc, class) || svc.DeletionTimestamp != nil {
-		sharing, _ := sharingOf(svc)
-		return Request{Key: key, Sharing: sharing, Held: GivenTo(svc)}, false
-	}
-	families := Families(svc)
 	req := Request{
-		Key:         key,
-		Created:     svc.CreationTimestamp.Time,
-		Labels:      svc.Labels,
-		Families:    families,
-		AllFamilies: len(families) < 2 || policy(svc) == corev1.IPFamilyPolicyRequireDualStack,
-		Held:        HeldBy(svc),
+		Key:      types.NamespacedName{Namespace: svc.Namespace, Name: svc.Name},
+		Ports:    Ports(svc),
+		Selector: svc.Spec.Selector,
+		Recorded: allocationOf(svc),
 	}
+	req.Held = req.Recorded.shownBy(svc)
+	if !OfClass(svc, class) || svc.DeletionTimestamp != nil {
+		req.Sharing, _ = sharingOf(svc)
+		return req, false
+	}
+	req.Created, req.Labels, req.Ignored = svc.CreationTimestamp.Time, svc.Labels, Ignored(svc)
+	req.Families = Families(svc)
+	req.AllFamilies = len(req.Families) < 2 || policy(svc) == corev1.IPFamilyPolicyRequireDualStack
 	if len(req.Held) == 0 && Condition(svc) == nil {
 		req.Restored = inAnnotations(svc)
 	}
 	var faults [4]*Refusal
 	req.Pools, faults[0] = poolsOf(svc)
-	req.Addresses, faults[1] = addressesOf(svc, families)
+	req.Addresses, faults[1] = requestedAddresses(svc, req.Families)
 	req.Sharing, faults[2] = sharingOf(svc)
 	if len(req.Pools) > 1 && len(req.Addresses) > 0 {
 		faults[3] = refuse(ConflictingAddresses, "the Service requests both several pools and specific addresses: "+
@@ -207,8 +219,8 @@ func poolsOf(svc *corev1.Service) ([]string, *Refusal) {
 	return pools, fault
 }
 
-// addressesOf returns the addresses that the annotation and spec.loadBalancerIP request.
-func addressesOf(svc *corev1.Service, families []corev1.IPFamily) ([]netip.Addr, *Refusal) {
+// requestedAddresses returns the addresses that the annotation and spec.loadBalancerIP request.
+func requestedAddresses(svc *corev1.Service, families []corev1.IPFamily) ([]netip.Addr, *Refusal) {
 	name, entries, fault := entriesOf(svc, AnnotationAddresses)
 	if fault != nil {
 		return nil, fault

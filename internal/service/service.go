@@ -25,7 +25,7 @@ const Class = "heraldlb.io/herald"
 const AnnotationPool = "heraldlb.io/pool"
 
 // AnnotationAllocated contains the addresses that Herald assigned, separated by commas. Like AnnotationPool it is for users and
-// tools. They can change both, so Herald does not rely on them: see HeldBy and Request.Restored.
+// tools. They can change both, so Herald does not rely on them: see AddressesOf and Request.Restored.
 const AnnotationAllocated = "heraldlb.io/allocated-addresses"
 
 // AnnotationEgress sets whether the Service's pods use its addresses for connections out of the cluster: a
@@ -101,14 +101,6 @@ const (
 	// ReasonPartlyAssigned means that a PreferDualStack Service has only one of two addresses.
 	ReasonPartlyAssigned = "AddressPartlyAssigned"
 )
-
-// Held is an address in a Service's status, and the pool that it was assigned from, if any.
-type Held struct {
-	Addr netip.Addr
-	Pool string
-	// Given means that Herald assigned the address. Otherwise another client did.
-	Given bool
-}
 
 // OfClass reports whether a Service has type LoadBalancer and this class. See Of for the meaning of class.
 func OfClass(svc *corev1.Service, class string) bool {

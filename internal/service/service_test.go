@@ -111,14 +111,14 @@ func TestHeldAddresses(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		svc  *corev1.Service
-		want []Held
+		want Addresses
 	}{
 		{"no address", balanced(), nil},
 		{"addresses without a pool", holding("", "192.0.2.1"), []Held{{Addr: a4}}},
-		{"both addresses from the one pool named", holding("lan", "192.0.2.1", "2001:db8::1"), []Held{{a4, "lan", true}, {a6, "lan", true}}},
-		{"each address from its own pool", holding("lan4,lan6", "192.0.2.1", "2001:db8::1"), []Held{{a4, "lan4", true}, {a6, "lan6", true}}},
+		{"both addresses from the one pool named", holding("lan", "192.0.2.1", "2001:db8::1"), []Held{{a4, "lan", Virtual}, {a6, "lan", Virtual}}},
+		{"each address from its own pool", holding("lan4,lan6", "192.0.2.1", "2001:db8::1"), []Held{{a4, "lan4", Virtual}, {a6, "lan6", Virtual}}},
 		{"more addresses than pools named", holding("a,b", "192.0.2.1", "192.0.2.2", "192.0.2.3"),
-			[]Held{{a4, "a", true}, {netip.MustParseAddr("192.0.2.2"), "b", true}, {netip.MustParseAddr("192.0.2.3"), "", true}}},
+			[]Held{{a4, "a", Virtual}, {netip.MustParseAddr("192.0.2.2"), "b", Virtual}, {netip.MustParseAddr("192.0.2.3"), "", Virtual}}},
 		{"invalid addresses are ignored", holding("lan", "", "nonsense"), nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -149,7 +149,7 @@ func TestAssignedAddressesAreReadFromConditionNotAnnotations(t *testing.T) {
 			svc.Status.Conditions = []metav1.Condition{{Type: ConditionAllocated, Message: message}}
 		})
 		var got []string
-		for _, h := range GivenTo(svc) {
+		for _, h := range AddressesOf(svc).Assigned() {
 			got = append(got, h.Addr.String()+" "+h.Pool)
 		}
 		if text := strings.Join(got, ", "); text != want {
@@ -168,7 +168,7 @@ func TestAddressesOfOtherClientsAreNotOursDespiteAnnotations(t *testing.T) {
 				svc.ManagedFields = []metav1.ManagedFieldsEntry{{Subresource: "status", Manager: manager}}
 			}
 		})
-		if got := GivenTo(svc); len(got) != given {
+		if got := AddressesOf(svc).Assigned(); len(got) != given {
 			t.Errorf("written by %q: Herald assigned %v", manager, got)
 		}
 	}

@@ -142,7 +142,7 @@ func (b loadBalancer) key() types.NamespacedName {
 
 // held returns the addresses in the Service's status.
 func (b loadBalancer) held() (out []netip.Addr) {
-	for _, h := range service.HeldBy(b.Service) {
+	for _, h := range service.AddressesOf(b.Service).From(service.Virtual, service.Foreign) {
 		out = append(out, h.Addr)
 	}
 	return out

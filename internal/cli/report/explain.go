@@ -69,12 +69,12 @@ func Explain(s *Snapshot, svc *corev1.Service) Explanation {
 		e.fail("Request", p.Meaning+": "+list(svc.Spec.LoadBalancerSourceRanges), e.remedy(p))
 	}
 	if e.class() && e.request() {
-		held := service.HeldBy(svc)
+		held := service.AddressesOf(svc).From(service.Virtual, service.Foreign)
 		addressed := e.address(held)
 		if e.lease(); addressed {
 			e.endpoints()
 			e.announcement(held)
-		} else if onNodes := service.OnNodes(svc); len(onNodes) > 0 {
+		} else if onNodes := service.AddressesOf(svc).From(service.OnNode); len(onNodes) > 0 {
 			e.endpoints()
 			e.onNodes(onNodes)
 		}

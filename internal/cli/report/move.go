@@ -43,7 +43,7 @@ func Relocations(s *Snapshot, addrs []netip.Addr, to string) []Relocation {
 func Holders(s *Snapshot, addr netip.Addr) (names []string) {
 	for i := range s.Services {
 		svc := &s.Services[i]
-		if slices.ContainsFunc(service.HeldBy(svc), func(h service.Held) bool { return h.Addr == addr }) {
+		if slices.ContainsFunc(service.AddressesOf(svc).From(service.Virtual, service.Foreign), func(h service.Held) bool { return h.Addr == addr }) {
 			names = append(names, svc.Namespace+"/"+svc.Name)
 		}
 	}

@@ -32,7 +32,7 @@ func (s *Snapshot) nodesWith(addr netip.Addr) (names []string) {
 func OnNodes(s *Snapshot) (all []Announcement) {
 	for i := range s.Services {
 		svc := &s.Services[i]
-		for _, h := range service.OnNodes(svc) {
+		for _, h := range service.AddressesOf(svc).From(service.OnNode) {
 			a := Announcement{Service: serviceObject(svc).key(), Address: h.Addr.String(), Role: v1beta1.RoleOwner}
 			if c := whyUnserved(svc); c != nil {
 				a.Role, a.Reason, a.Message, a.Since = v1beta1.RoleNone, c.Reason, c.Message, c.LastTransitionTime.Time

@@ -60,7 +60,7 @@ func ObjectOf(s *Snapshot, kind, name string) Object {
 		of := map[holding]bool{}
 		for i := range s.Services {
 			svc := &s.Services[i]
-			for _, held := range service.HeldBy(svc) {
+			for _, held := range service.AddressesOf(svc).From(service.Virtual, service.Foreign) {
 				of[holding{svc.Namespace + "/" + svc.Name, held.Addr}] = held.Pool == name
 			}
 		}

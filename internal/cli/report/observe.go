@@ -49,7 +49,7 @@ func Observations(s *Snapshot) []Observation {
 		key := types.NamespacedName{Namespace: svc.Namespace, Name: svc.Name}
 		leases, refusal := survey.Holding(key)
 		o := Observation{Service: key.String(), Has: []string{}, Herald: []string{}, Pools: []string{}, Announced: describeAnnouncements(byService[key.String()])}
-		for _, h := range service.Listed(svc) {
+		for _, h := range service.AddressesOf(svc) {
 			o.Has = append(o.Has, h.Addr.String())
 		}
 		for _, l := range leases {

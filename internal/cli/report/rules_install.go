@@ -252,7 +252,7 @@ func otherLoadBalancers(s *Snapshot, _ *Status) (out []Finding) {
 	}
 	for i := range s.Services {
 		svc := &s.Services[i]
-		ofAnother := len(service.GivenTo(svc))+len(service.OnNodes(svc)) == 0 && len(svc.Status.LoadBalancer.Ingress) > 0
+		ofAnother := len(service.AddressesOf(svc).Assigned()) == 0 && len(svc.Status.LoadBalancer.Ingress) > 0
 		if svc.Spec.LoadBalancerClass == nil && service.OfClass(svc, "") && ofAnother {
 			ingress := svc.Status.LoadBalancer.Ingress[0]
 			message := cmp.Or(kube.IngressManager(svc), "another client") + " assigned " + ingress.IP + ingress.Hostname

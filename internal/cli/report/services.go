@@ -47,7 +47,7 @@ func (c *counter) count(svc *corev1.Service) {
 	c.Services.Total++
 	name, before := serviceObject(svc).key(), len(c.waiting)
 	held := c.addresses(svc)
-	if len(service.OnNodes(svc)) > 0 {
+	if len(service.AddressesOf(svc).From(service.OnNode)) > 0 {
 		c.countOnNodes(svc)
 		return
 	}
@@ -100,7 +100,7 @@ func (c *counter) wait(f Finding) {
 func (c *counter) addresses(svc *corev1.Service) []service.Held {
 	switch allocated := service.Condition(svc); {
 	case c.observes:
-		held := service.HeldBy(svc)
+		held := service.AddressesOf(svc).From(service.Virtual, service.Foreign)
 		if len(held) > 0 {
 			c.Services.Addressed++
 		}
@@ -119,7 +119,7 @@ func (c *counter) addresses(svc *corev1.Service) []service.Held {
 	default:
 		c.Services.Addressed++
 	}
-	return service.GivenTo(svc)
+	return service.AddressesOf(svc).From(service.Virtual)
 }
 
 // leaseFinding returns why the DHCP server does not grant or renew the lease of a Service. It is an error only if the
@@ -127,7 +127,7 @@ func (c *counter) addresses(svc *corev1.Service) []service.Held {
 func leaseFinding(svc *corev1.Service) Finding {
 	leased := service.Leased(svc)
 	p := problem.NotLeased.Of(leased.Reason)
-	if len(service.GivenTo(svc)) == 0 {
+	if len(service.AddressesOf(svc).From(service.Virtual)) == 0 {
 		p.Severity, p.Affects = problem.Error, problem.TheService
 	}
 	f := found(p, serviceObject(svc), strings.TrimSuffix(leased.Message, ": "+p.Remedy))

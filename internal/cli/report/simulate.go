@@ -312,7 +312,7 @@ func readdress(services map[types.NamespacedName]cluster.Service, now, then cont
 		svc.Held = nil
 		for _, l := range is {
 			if !then.OnNodes(key) {
-				svc.Held = append(svc.Held, service.Held{Addr: l.Addr, Pool: l.Pool, Given: true})
+				svc.Held = append(svc.Held, service.Held{Addr: l.Addr, Pool: l.Pool, Origin: service.Virtual})
 			}
 		}
 		services[key] = svc

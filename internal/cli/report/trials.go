@@ -41,14 +41,14 @@ func (t Trial) Failed() bool {
 func AddressesOf(s *Snapshot, name string) (addrs []netip.Addr, waiting []Trial) {
 	for i := range s.Services {
 		svc := &s.Services[i]
-		key, given := serviceObject(svc).key(), service.GivenTo(svc)
+		key, given := serviceObject(svc).key(), service.AddressesOf(svc).From(service.Virtual)
 		if name != "" && name != key {
 			continue
 		}
 		for _, h := range given {
 			addrs = append(addrs, h.Addr)
 		}
-		onNodes := service.OnNodes(svc)
+		onNodes := service.AddressesOf(svc).From(service.OnNode)
 		for _, h := range onNodes {
 			waiting = append(waiting, Trial{
 				Service: key, Address: h.Addr.String(), Result: v1beta1.ResultSkipped, Reason: ofNode, Nodes: []string{},
@@ -87,7 +87,7 @@ func Trials(s *Snapshot, until time.Time, addrs []netip.Addr) (out []Trial) {
 	answers := map[holding]map[string]v1beta1.Attempt{} // by node
 	for i := range s.Services {
 		svc := &s.Services[i]
-		for _, given := range service.GivenTo(svc) {
+		for _, given := range service.AddressesOf(svc).From(service.Virtual) {
 			if !slices.Contains(addrs, given.Addr) {
 				continue
 			}

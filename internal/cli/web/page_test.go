@@ -34,9 +34,10 @@ func TestPageListsTheAddressesOfNodes(t *testing.T) {
 	node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
 	node.Status.Addresses = []corev1.NodeAddress{{Address: "192.0.2.11"}}
 	svc := corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "front"}}
-	held := []service.Held{{Addr: netip.MustParseAddr("192.0.2.11"), Pool: "nodes"}}
+	held := []service.Held{{Addr: netip.MustParseAddr("192.0.2.11"), Pool: "nodes", Origin: service.OnNode}}
+	svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.11"}}
 	svc.Status.Conditions = []metav1.Condition{{
-		Type: service.ConditionAllocated, Status: metav1.ConditionTrue, Message: service.OnNodesMessage(held, nil, nil),
+		Type: service.ConditionAllocated, Status: metav1.ConditionTrue, Message: service.AllocationMessage(true, held, nil, nil),
 	}}
 	s := &report.Snapshot{Services: []corev1.Service{svc}, Nodes: []corev1.Node{node}}
 	parts, err := contentOf(s, View{}).render()
