@@ -586,8 +586,8 @@ spec:
   failurePolicy: Ignore
   matchConditions:
   - expression: 'object.spec.type == ''LoadBalancer'' && oldObject.?status.?conditions.orValue([]).exists(c,
-      c.type == ''heraldlb.io/Allocated'' && c.message.startsWith(''Uses addresses
-      of nodes: ''))'
+      c.type == ''heraldlb.io/Allocated'' && c.message.matches(''^(Holds [^;]*; u|U)ses
+      addresses of nodes: ''))'
     name: has-addresses-of-nodes
   matchConstraints:
     matchPolicy: Equivalent
@@ -606,16 +606,18 @@ spec:
   validations:
   - expression: size(variables.refused) == 0
     messageExpression: '''the Service has addresses of nodes, where SSH, Kubernetes
-      or Herald needs port '' + string(variables.refused[0]) + '': use another port,
-      or first move the Service to another pool'''
+      or Herald needs port '' + string(variables.refused[0].port) + '': use another
+      port, or first move the Service to another pool'''
     reason: Forbidden
   variables:
   - expression: '[[22, 22], [179, 179], [2379, 2382], [3784, 3784], [4784, 4784],
       [4789, 4789], [6081, 6081], [6443, 6444], [7480, 7482], [7947, 7948], [8472,
-      8472], [9345, 9345], [10248, 10259]]'
+      8472], [9345, 9345], [10248, 10259], [8132, 8133], [9443, 9443], [12379, 12379],
+      [16443, 16443], [19001, 19001], [25000, 25000]]'
     name: reserved
-  - expression: object.spec.ports.map(p, p.port).filter(n, variables.reserved.exists(r,
-      r[0] <= n && n <= r[1]) && !oldObject.spec.ports.exists(p, p.port == n))
+  - expression: object.spec.ports.filter(p, variables.reserved.exists(r, r[0] <= p.port
+      && p.port <= r[1]) && !oldObject.spec.ports.exists(o, o.port == p.port && o.protocol
+      == p.protocol))
     name: refused
 ---
 apiVersion: admissionregistration.k8s.io/v1

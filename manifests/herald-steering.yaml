@@ -1813,21 +1813,23 @@ spec:
                 properties:
                   addressType:
                     description: |-
-                      addressType is "ExternalIP" or "InternalIP": the type of the addresses in the status of the Nodes. If omitted, a
-                      node's ExternalIP is used if it has one of the IP family, and else its InternalIP.
+                      addressType is "ExternalIP", "InternalIP" or "Both": the type of the addresses in the status of the Nodes. If
+                      omitted, a node's ExternalIP is used if it has one of the IP family, and else its InternalIP. If an ExternalIP is on
+                      no interface of its node, as behind NAT, the InternalIP is used too.
                     enum:
                     - ExternalIP
                     - InternalIP
+                    - Both
                     type: string
                   ports:
                     description: |-
-                      ports that Services may have, for all protocols: numbers ("443") or inclusive ranges ("8000-8999"). A Service takes
+                      ports that Services may have, for all protocols: numbers (443) or inclusive ranges (8000-8099). A Service takes
                       its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
                     items:
                       maxLength: 11
                       minLength: 1
                       pattern: ^[1-9][0-9]*(-[1-9][0-9]*)?$
-                      type: string
+                      x-kubernetes-int-or-string: true
                     maxItems: 64
                     minItems: 1
                     type: array
@@ -2232,6 +2234,42 @@ spec:
                 x-kubernetes-list-map-keys:
                 - mac
                 x-kubernetes-list-type: map
+              portsInUse:
+                description: |-
+                  portsInUse lists the ports that Services use on the addresses of a pool with nodes, at most 1,000. The API server
+                  refuses edits that conflict with them.
+                items:
+                  description: PortInUse is a port that a Service uses on the address
+                    of a node.
+                  properties:
+                    assigned:
+                      description: 'assigned: this pool has assigned the port.'
+                      type: boolean
+                    port:
+                      description: port is the number of the port.
+                      format: int32
+                      type: integer
+                    protocol:
+                      description: protocol is "TCP", "UDP" or "SCTP".
+                      type: string
+                    selector:
+                      additionalProperties:
+                        type: string
+                      description: selector of the Service, if a pool has assigned
+                        the port. A Service with the same pods may add the port.
+                      type: object
+                    service:
+                      description: service is the namespace and name of the Service.
+                        The API server is "default/kubernetes".
+                      type: string
+                  required:
+                  - port
+                  - protocol
+                  - service
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
               usedByHosts:
                 description: |-
                   usedByHosts lists addresses of the pool that are not assigned, because a host outside the cluster had them first,
@@ -3015,6 +3053,27 @@ spec:
                 maxItems: 250
                 type: array
                 x-kubernetes-list-type: atomic
+              externalIPs:
+                description: externalIPs lists the Node's addresses of this type,
+                  at most 64.
+                items:
+                  description: ExternalIP is an address of this type in the status
+                    of a Node.
+                  properties:
+                    address:
+                      description: address of the Node.
+                      type: string
+                    onInterface:
+                      description: 'onInterface: an interface of the node has the
+                        address. Otherwise a router probably translates it (NAT).'
+                      type: boolean
+                  required:
+                  - address
+                  - onInterface
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               features:
                 description: features says what the steering container does on the
                   node. Speakers of earlier versions omit it.
@@ -3195,8 +3254,8 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               ipvs:
-                description: 'ipvs: the node has the interface kube-ipvs0 of kube-proxy
-                  in IPVS mode. New Services then get no addresses of nodes.'
+                description: 'ipvs: the node''s service proxy uses IPVS, and adds
+                  the addresses of all Services to an interface.'
                 type: boolean
               kernelAddresses:
                 description: |-
@@ -3298,6 +3357,12 @@ spec:
                     maxLength: 1024
                     type: string
                 type: object
+              serviceProxy:
+                description: |-
+                  serviceProxy is "IPVS" (kube-proxy in this mode), "KubeRouter", "Cilium" (without kube-proxy) or "Other". Omitted
+                  until the speaker knows it. Services get addresses of nodes only after a speaker has reported it.
+                maxLength: 32
+                type: string
               sessions:
                 description: sessions with the node's BGPPeers, by name.
                 items:
@@ -4069,8 +4134,8 @@ spec:
   failurePolicy: Ignore
   matchConditions:
   - expression: 'object.spec.type == ''LoadBalancer'' && oldObject.?status.?conditions.orValue([]).exists(c,
-      c.type == ''heraldlb.io/Allocated'' && c.message.startsWith(''Uses addresses
-      of nodes: ''))'
+      c.type == ''heraldlb.io/Allocated'' && c.message.matches(''^(Holds [^;]*; u|U)ses
+      addresses of nodes: ''))'
     name: has-addresses-of-nodes
   matchConstraints:
     matchPolicy: Equivalent
@@ -4089,16 +4154,18 @@ spec:
   validations:
   - expression: size(variables.refused) == 0
     messageExpression: '''the Service has addresses of nodes, where SSH, Kubernetes
-      or Herald needs port '' + string(variables.refused[0]) + '': use another port,
-      or first move the Service to another pool'''
+      or Herald needs port '' + string(variables.refused[0].port) + '': use another
+      port, or first move the Service to another pool'''
     reason: Forbidden
   variables:
   - expression: '[[22, 22], [179, 179], [2379, 2382], [3784, 3784], [4784, 4784],
       [4789, 4789], [6081, 6081], [6443, 6444], [7480, 7482], [7947, 7948], [8472,
-      8472], [9345, 9345], [10248, 10259]]'
+      8472], [9345, 9345], [10248, 10259], [8132, 8133], [9443, 9443], [12379, 12379],
+      [16443, 16443], [19001, 19001], [25000, 25000]]'
     name: reserved
-  - expression: object.spec.ports.map(p, p.port).filter(n, variables.reserved.exists(r,
-      r[0] <= n && n <= r[1]) && !oldObject.spec.ports.exists(p, p.port == n))
+  - expression: object.spec.ports.filter(p, variables.reserved.exists(r, r[0] <= p.port
+      && p.port <= r[1]) && !oldObject.spec.ports.exists(o, o.port == p.port && o.protocol
+      == p.protocol))
     name: refused
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -4144,6 +4211,105 @@ spec:
   - expression: 'has(oldObject.status) && has(oldObject.status.ipv6) ? oldObject.status.ipv6.assigned
       : 0'
     name: ipv6
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/part-of: herald
+  name: herald-pool-ports
+spec:
+  failurePolicy: Ignore
+  matchConditions:
+  - expression: has(object.spec.nodes) && object.metadata.?annotations[?'heraldlb.io/allow-release'].orValue('')
+      != 'true'
+    name: release-not-allowed
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - heraldlb.io
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - ipaddresspools
+      scope: '*'
+  validations:
+  - expression: size(variables.removed) == 0
+    messageExpression: '''Service '' + variables.removed[0].service + '' has port
+      '' + string(variables.removed[0].port) + '', and would lose its addresses. Keep
+      the port in spec.nodes.ports, change the Service first, or annotate the pool
+      with '' + ''heraldlb.io/allow-release: "true"'''
+    reason: Forbidden
+  variables:
+  - expression: object.spec.nodes.ports.map(entry, string(entry).split('-').map(n,
+      int(n)))
+    name: ranges
+  - expression: oldObject.?status.?portsInUse.orValue([]).filter(u, u.?assigned.orValue(false)
+      && !variables.ranges.exists(r, r[0] <= u.port && u.port <= r[size(r) - 1]))
+    name: removed
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/part-of: herald
+  name: herald-service-ports
+spec:
+  failurePolicy: Ignore
+  matchConditions:
+  - expression: 'has(params.spec.nodes) && object.spec.type == ''LoadBalancer'' &&
+      oldObject.?status.?conditions.orValue([]).exists(c, c.type == ''heraldlb.io/Allocated''
+      && (c.message.find(''^(Holds [^;]*; u|U)ses addresses of nodes: [^;]*'') + ''
+      '').contains('' from pool '' + params.metadata.name + '' ''))'
+    name: has-addresses-of-this-pool
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - services
+      scope: '*'
+  paramKind:
+    apiVersion: heraldlb.io/v1beta1
+    kind: IPAddressPool
+  validations:
+  - expression: size(variables.unlisted) == 0
+    messageExpression: '''the Service would lose its addresses, because port '' +
+      string(variables.unlisted[0].port) + '' is not in spec.nodes.ports of pool ''
+      + params.metadata.name + '': add it there first, or use another port'''
+    reason: Forbidden
+  - expression: size(variables.taken) == 0
+    messageExpression: '''the Service would lose its addresses, because Service ''
+      + variables.taken[0].service + '' uses port '' + string(variables.taken[0].port)
+      + '' there: use another port, or first remove it from that Service'''
+    reason: Forbidden
+  variables:
+  - expression: object.spec.ports.filter(p, !oldObject.spec.ports.exists(o, o.port
+      == p.port && o.protocol == p.protocol))
+    name: added
+  - expression: params.spec.nodes.ports.map(entry, string(entry).split('-').map(n,
+      int(n)))
+    name: ranges
+  - expression: variables.added.filter(p, !variables.ranges.exists(r, r[0] <= p.port
+      && p.port <= r[size(r) - 1]))
+    name: unlisted
+  - expression: params.?status.?portsInUse.orValue([]).filter(u, variables.added.exists(p,
+      p.port == u.port && p.protocol == u.protocol) && !(u.service == object.metadata.namespace
+      + '/' + object.metadata.name || u.service.startsWith(object.metadata.namespace
+      + '/') && has(u.selector) && u.selector == object.spec.?selector.orValue({})))
+    name: taken
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -4245,6 +4411,31 @@ metadata:
   name: herald-pool-in-use
 spec:
   policyName: herald-pool-in-use
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/part-of: herald
+  name: herald-pool-ports
+spec:
+  policyName: herald-pool-ports
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/part-of: herald
+  name: herald-service-ports
+spec:
+  paramRef:
+    parameterNotFoundAction: Allow
+    selector: {}
+  policyName: herald-service-ports
   validationActions:
   - Deny
 ---

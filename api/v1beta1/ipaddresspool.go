@@ -128,16 +128,13 @@ type IPAddressPoolSpec struct {
 
 // PoolNodes selects the nodes whose addresses Services use, and the ports that they may have.
 type PoolNodes struct {
-	// ports that Services may have, for all protocols: numbers ("443") or inclusive ranges ("8000-8999"). A Service takes
+	// ports that Services may have, for all protocols: numbers (443) or inclusive ranges (8000-8099). A Service takes
 	// its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
 	//
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
-	// +kubebuilder:validation:items:MinLength=1
-	// +kubebuilder:validation:items:MaxLength=11
-	// +kubebuilder:validation:items:Pattern=`^[1-9][0-9]*(-[1-9][0-9]*)?$`
 	// +listType=atomic
-	Ports []string `json:"ports"`
+	Ports PortList `json:"ports"`
 
 	// selectors select the nodes by their labels. A node must match one of them. If omitted, all nodes are selected.
 	//
@@ -147,10 +144,11 @@ type PoolNodes struct {
 	// +optional
 	Selectors []metav1.LabelSelector `json:"selectors,omitempty"`
 
-	// addressType is "ExternalIP" or "InternalIP": the type of the addresses in the status of the Nodes. If omitted, a
-	// node's ExternalIP is used if it has one of the IP family, and else its InternalIP.
+	// addressType is "ExternalIP", "InternalIP" or "Both": the type of the addresses in the status of the Nodes. If
+	// omitted, a node's ExternalIP is used if it has one of the IP family, and else its InternalIP. If an ExternalIP is on
+	// no interface of its node, as behind NAT, the InternalIP is used too.
 	//
-	// +kubebuilder:validation:Enum=ExternalIP;InternalIP
+	// +kubebuilder:validation:Enum=ExternalIP;InternalIP;Both
 	// +optional
 	AddressType string `json:"addressType,omitempty"`
 }
@@ -263,6 +261,39 @@ type IPAddressPoolStatus struct {
 	// +listMapKey=mac
 	// +optional
 	Leases []PoolLease `json:"leases,omitempty"`
+
+	// portsInUse lists the ports that Services use on the addresses of a pool with nodes, at most 1,000. The API server
+	// refuses edits that conflict with them.
+	//
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=atomic
+	// +optional
+	PortsInUse []PortInUse `json:"portsInUse,omitempty"`
+}
+
+// MaxPortsInUse is the maximum length of IPAddressPoolStatus.PortsInUse.
+const MaxPortsInUse = 1000
+
+// PortInUse is a port that a Service uses on the address of a node.
+type PortInUse struct {
+	// port is the number of the port.
+	Port int32 `json:"port"`
+
+	// protocol is "TCP", "UDP" or "SCTP".
+	Protocol string `json:"protocol"`
+
+	// service is the namespace and name of the Service. The API server is "default/kubernetes".
+	Service string `json:"service"`
+
+	// assigned: this pool has assigned the port.
+	//
+	// +optional
+	Assigned bool `json:"assigned,omitempty"`
+
+	// selector of the Service, if a pool has assigned the port. A Service with the same pods may add the port.
+	//
+	// +optional
+	Selector map[string]string `json:"selector,omitempty"`
 }
 
 // MaxUsedByHosts is the maximum length of IPAddressPoolStatus.UsedByHosts.

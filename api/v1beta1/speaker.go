@@ -145,10 +145,24 @@ type SpeakerStatus struct {
 	// +optional
 	KernelAddresses []KernelAddress `json:"kernelAddresses,omitempty"`
 
-	// ipvs: the node has the interface kube-ipvs0 of kube-proxy in IPVS mode. New Services then get no addresses of nodes.
+	// ipvs: the node's service proxy uses IPVS, and adds the addresses of all Services to an interface.
 	//
 	// +optional
 	IPVS bool `json:"ipvs,omitempty"`
+
+	// serviceProxy is "IPVS" (kube-proxy in this mode), "KubeRouter", "Cilium" (without kube-proxy) or "Other". Omitted
+	// until the speaker knows it. Services get addresses of nodes only after a speaker has reported it.
+	//
+	// +kubebuilder:validation:MaxLength=32
+	// +optional
+	ServiceProxy ServiceProxy `json:"serviceProxy,omitempty"`
+
+	// externalIPs lists the Node's addresses of this type, at most 64.
+	//
+	// +kubebuilder:validation:MaxItems=64
+	// +listType=atomic
+	// +optional
+	ExternalIPs []ExternalIP `json:"externalIPs,omitempty"`
 
 	// egress lists the Services whose pods on this node are to use the Services' addresses for connections out of the
 	// cluster, at most 250.
@@ -182,6 +196,29 @@ type SpeakerStatus struct {
 	// +listType=set
 	// +optional
 	Impaired []IPFamily `json:"impaired,omitempty"`
+}
+
+// ServiceProxy is a kind of service proxy. The kinds differ in what they do if a Service has the address of a node.
+type ServiceProxy string
+
+// The values of ServiceProxy.
+const (
+	ProxyIPVS       ServiceProxy = "IPVS"
+	ProxyKubeRouter ServiceProxy = "KubeRouter"
+	ProxyCilium     ServiceProxy = "Cilium"
+	ProxyOther      ServiceProxy = "Other"
+)
+
+// UsesIPVS reports whether the proxy adds the addresses of all Services to an interface of each node.
+func (p ServiceProxy) UsesIPVS() bool { return p == ProxyIPVS || p == ProxyKubeRouter }
+
+// ExternalIP is an address of this type in the status of a Node.
+type ExternalIP struct {
+	// address of the Node.
+	Address string `json:"address"`
+
+	// onInterface: an interface of the node has the address. Otherwise a router probably translates it (NAT).
+	OnInterface bool `json:"onInterface"`
 }
 
 // ReturnPathStatus says by which way answers to clients in other networks leave a node.

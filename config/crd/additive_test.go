@@ -104,7 +104,8 @@ func narrower(path string, old, now props) (out []string) {
 	say := func(format string, args ...any) {
 		out = append(out, cmp.Or(path, "the object")+": "+fmt.Sprintf(format, args...))
 	}
-	if old.Type != now.Type || old.Format != now.Format || old.Pattern != now.Pattern && !isWider(now.Pattern) {
+	alsoNumbers := old.Type == "string" && now.XIntOrString
+	if old.Type != now.Type && !alsoNumbers || old.Format != now.Format || old.Pattern != now.Pattern && !isWider(now.Pattern) {
 		say("was %s %s %s, is %s %s %s", old.Type, old.Format, old.Pattern, now.Type, now.Format, now.Pattern)
 	}
 	if !reflect.DeepEqual(old.Default, now.Default) {

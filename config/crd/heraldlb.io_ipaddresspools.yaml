@@ -246,21 +246,23 @@ spec:
                 properties:
                   addressType:
                     description: |-
-                      addressType is "ExternalIP" or "InternalIP": the type of the addresses in the status of the Nodes. If omitted, a
-                      node's ExternalIP is used if it has one of the IP family, and else its InternalIP.
+                      addressType is "ExternalIP", "InternalIP" or "Both": the type of the addresses in the status of the Nodes. If
+                      omitted, a node's ExternalIP is used if it has one of the IP family, and else its InternalIP. If an ExternalIP is on
+                      no interface of its node, as behind NAT, the InternalIP is used too.
                     enum:
                     - ExternalIP
                     - InternalIP
+                    - Both
                     type: string
                   ports:
                     description: |-
-                      ports that Services may have, for all protocols: numbers ("443") or inclusive ranges ("8000-8999"). A Service takes
+                      ports that Services may have, for all protocols: numbers (443) or inclusive ranges (8000-8099). A Service takes
                       its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
                     items:
                       maxLength: 11
                       minLength: 1
                       pattern: ^[1-9][0-9]*(-[1-9][0-9]*)?$
-                      type: string
+                      x-kubernetes-int-or-string: true
                     maxItems: 64
                     minItems: 1
                     type: array
@@ -665,6 +667,42 @@ spec:
                 x-kubernetes-list-map-keys:
                 - mac
                 x-kubernetes-list-type: map
+              portsInUse:
+                description: |-
+                  portsInUse lists the ports that Services use on the addresses of a pool with nodes, at most 1,000. The API server
+                  refuses edits that conflict with them.
+                items:
+                  description: PortInUse is a port that a Service uses on the address
+                    of a node.
+                  properties:
+                    assigned:
+                      description: 'assigned: this pool has assigned the port.'
+                      type: boolean
+                    port:
+                      description: port is the number of the port.
+                      format: int32
+                      type: integer
+                    protocol:
+                      description: protocol is "TCP", "UDP" or "SCTP".
+                      type: string
+                    selector:
+                      additionalProperties:
+                        type: string
+                      description: selector of the Service, if a pool has assigned
+                        the port. A Service with the same pods may add the port.
+                      type: object
+                    service:
+                      description: service is the namespace and name of the Service.
+                        The API server is "default/kubernetes".
+                      type: string
+                  required:
+                  - port
+                  - protocol
+                  - service
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
               usedByHosts:
                 description: |-
                   usedByHosts lists addresses of the pool that are not assigned, because a host outside the cluster had them first,

@@ -200,6 +200,27 @@ spec:
                 maxItems: 250
                 type: array
                 x-kubernetes-list-type: atomic
+              externalIPs:
+                description: externalIPs lists the Node's addresses of this type,
+                  at most 64.
+                items:
+                  description: ExternalIP is an address of this type in the status
+                    of a Node.
+                  properties:
+                    address:
+                      description: address of the Node.
+                      type: string
+                    onInterface:
+                      description: 'onInterface: an interface of the node has the
+                        address. Otherwise a router probably translates it (NAT).'
+                      type: boolean
+                  required:
+                  - address
+                  - onInterface
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               features:
                 description: features says what the steering container does on the
                   node. Speakers of earlier versions omit it.
@@ -380,8 +401,8 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               ipvs:
-                description: 'ipvs: the node has the interface kube-ipvs0 of kube-proxy
-                  in IPVS mode. New Services then get no addresses of nodes.'
+                description: 'ipvs: the node''s service proxy uses IPVS, and adds
+                  the addresses of all Services to an interface.'
                 type: boolean
               kernelAddresses:
                 description: |-
@@ -483,6 +504,12 @@ spec:
                     maxLength: 1024
                     type: string
                 type: object
+              serviceProxy:
+                description: |-
+                  serviceProxy is "IPVS" (kube-proxy in this mode), "KubeRouter", "Cilium" (without kube-proxy) or "Other". Omitted
+                  until the speaker knows it. Services get addresses of nodes only after a speaker has reported it.
+                maxLength: 32
+                type: string
               sessions:
                 description: sessions with the node's BGPPeers, by name.
                 items:

@@ -19,21 +19,22 @@ spec:
   - name: has-addresses-of-nodes
     expression: >-
       object.spec.type == 'LoadBalancer' && oldObject.?status.?conditions.orValue([]).exists(c,
-      c.type == 'heraldlb.io/Allocated' && c.message.startsWith('Uses addresses of nodes: '))
+      c.type == 'heraldlb.io/Allocated' && c.message.matches('^(Holds [^;]*; u|U)ses addresses of nodes: '))
   variables:
   - name: reserved # inclusive ranges, as in internal/config/pool_nodes.go
     expression: >-
       [[22, 22], [179, 179], [2379, 2382], [3784, 3784], [4784, 4784], [4789, 4789], [6081, 6081], [6443, 6444],
-      [7480, 7482], [7947, 7948], [8472, 8472], [9345, 9345], [10248, 10259]]
+      [7480, 7482], [7947, 7948], [8472, 8472], [9345, 9345], [10248, 10259],
+      [8132, 8133], [9443, 9443], [12379, 12379], [16443, 16443], [19001, 19001], [25000, 25000]]
   - name: refused
     expression: >-
-      object.spec.ports.map(p, p.port).filter(n,
-      variables.reserved.exists(r, r[0] <= n && n <= r[1]) && !oldObject.spec.ports.exists(p, p.port == n))
+      object.spec.ports.filter(p, variables.reserved.exists(r, r[0] <= p.port && p.port <= r[1]) &&
+      !oldObject.spec.ports.exists(o, o.port == p.port && o.protocol == p.protocol))
   validations:
   - expression: size(variables.refused) == 0
     reason: Forbidden
     messageExpression: >-
-      'the Service has addresses of nodes, where SSH, Kubernetes or Herald needs port ' + string(variables.refused[0]) +
+      'the Service has addresses of nodes, where SSH, Kubernetes or Herald needs port ' + string(variables.refused[0].port) +
       ': use another port, or first move the Service to another pool'
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -17,6 +17,8 @@ import (
 type PoolNodes struct {
 	// AddressTypes are the types of a node's addresses to use, the preferred one first.
 	AddressTypes []corev1.NodeAddressType
+	// AllTypes means that an address of each type is used, and not only the preferred one.
+	AllTypes bool
 	// Ports are the entries of spec.nodes.ports, for messages.
 	Ports []string
 
@@ -32,11 +34,14 @@ type portRange struct{ first, last int32 }
 
 func (r portRange) contains(port int32) bool { return r.first <= port && port <= r.last }
 
-// reservedPorts are those that no pool can allow: without them, a node can no longer be managed or loses its cluster.
-var reservedPorts = []struct {
+// reservation is a range of ports that a program of the nodes needs.
+type reservation struct {
 	portRange
 	user string
-}{
+}
+
+// reservedPorts are those that no pool can allow: without them, a node can no longer be managed or loses its cluster.
+var reservedPorts = []reservation{
 	{portRange{22, 22}, "SSH"},
 	{portRange{179, 179}, "BGP"},
 	{portRange{2379, 2382}, "etcd"},
@@ -52,14 +57,27 @@ var reservedPorts = []struct {
 	{portRange{10248, 10259}, "the kubelet and other components of Kubernetes"},
 }
 
-// PortUser returns who needs a port on the nodes' addresses, or an empty text if Services may have it.
-func PortUser(port int32) string {
-	for _, r := range reservedPorts {
-		if r.contains(port) {
-			return r.user
-		}
+// distributionPorts are the same for the nodes of some distributions. Earlier releases assigned them.
+var distributionPorts = []reservation{
+	{portRange{8132, 8133}, "k0s (Konnectivity)"},
+	{portRange{9443, 9443}, "k0s"},
+	{portRange{12379, 12379}, "MicroK8s (etcd)"},
+	{portRange{16443, 16443}, "MicroK8s (the API server)"},
+	{portRange{19001, 19001}, "MicroK8s (dqlite)"},
+	{portRange{25000, 25000}, "MicroK8s (the cluster agent)"},
+}
+
+// PortUser returns who needs a port on the nodes' addresses, or an empty text if Services may get it. mayKeep means that
+// a Service that already has the port keeps it, because most clusters do not need it.
+func PortUser(port int32) (user string, mayKeep bool) {
+	has := func(r reservation) bool { return r.contains(port) }
+	if i := slices.IndexFunc(reservedPorts, has); i >= 0 {
+		return reservedPorts[i].user, false
 	}
-	return ""
+	if i := slices.IndexFunc(distributionPorts, has); i >= 0 {
+		return distributionPorts[i].user, true
+	}
+	return "", true
 }
 
 // Allows reports whether the pool lists a port. See also PortUser.
@@ -82,18 +100,20 @@ func (v *validator) poolNodes(spec v1beta1.IPAddressPoolSpec, out *Pool) {
 	switch t := corev1.NodeAddressType(spec.Nodes.AddressType); {
 	case slices.Contains(out.Nodes.AddressTypes, t):
 		out.Nodes.AddressTypes = []corev1.NodeAddressType{t}
+	case t == "Both":
+		out.Nodes.AllTypes = true
 	case t != "":
-		v.refuse(field+".addressType", ReasonInvalidValue, "%.64q: must be ExternalIP or InternalIP", t)
+		v.refuse(field+".addressType", ReasonInvalidValue, "%.64q: must be ExternalIP, InternalIP or Both", t)
 	}
 	if len(spec.Nodes.Ports) == 0 {
-		v.refuse(field+".ports", ReasonInvalidValue, `no Service could use the pool: list ports, such as ["80", "443"]`)
+		v.refuse(field+".ports", ReasonInvalidValue, `no Service could use the pool: list ports, such as [80, 443]`)
 	}
 	v.limit(field+".ports", len(spec.Nodes.Ports), most, "entries")
 	for i, entry := range spec.Nodes.Ports {
 		r, ok := parsePorts(entry)
 		if !ok {
 			v.refuse(fmt.Sprintf("%s.ports[%d]", field, i), ReasonInvalidValue,
-				"%.64q: must be a port from 1 to 65535, or a range such as 8000-8999 with its lowest port first", entry)
+				"%.64q: must be a port from 1 to 65535, or a range such as 8000-8099 with its lowest port first", entry)
 		}
 		out.Nodes.allowed = append(out.Nodes.allowed, r)
 	}

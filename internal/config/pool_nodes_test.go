@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,12 +11,15 @@ import (
 
 func TestPoolWithAddressesOfNodes(t *testing.T) {
 	for spec, want := range map[string]string{
-		`{nodes: {ports: ["80", "8000-8999"]}}`:            "",
-		`{nodes: {}}`:                                      "spec.nodes.ports InvalidValue",
-		`{nodes: {ports: ["80", "443-80"]}}`:               "spec.nodes.ports[1] InvalidValue",
-		`{nodes: {ports: ["65536"]}}`:                      "spec.nodes.ports[0] InvalidValue",
-		`{nodes: {ports: ["80"], addressType: Hostname}}`:  "spec.nodes.addressType InvalidValue",
-		`{nodes: {ports: ["80"]}, addresses: [192.0.2.1]}`: "spec.nodes ConflictingFields",
+		`{nodes: {ports: ["80", "8000-8999"]}}`:                "",
+		`{nodes: {ports: [80, 8000-8099], addressType: Both}}`: "",
+		`{nodes: {ports: [80, 0, 1.5]}}`:                       "spec.nodes.ports[1] InvalidValue, spec.nodes.ports[2] InvalidValue",
+		`{nodes: {ports: [[80]]}}`:                             "spec.nodes.ports[0] InvalidValue",
+		`{nodes: {}}`:                                          "spec.nodes.ports InvalidValue",
+		`{nodes: {ports: ["80", "443-80"]}}`:                   "spec.nodes.ports[1] InvalidValue",
+		`{nodes: {ports: ["65536"]}}`:                          "spec.nodes.ports[0] InvalidValue",
+		`{nodes: {ports: ["80"], addressType: Hostname}}`:      "spec.nodes.addressType InvalidValue",
+		`{nodes: {ports: ["80"]}, addresses: [192.0.2.1]}`:     "spec.nodes ConflictingFields",
 	} {
 		r, problems := ParseFiles(documentsOf("IPAddressPool " + spec))
 		_, more := New(r)
@@ -50,7 +54,7 @@ func TestAdmissionPolicyHasTheReservedPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	var ranges []string
-	for _, r := range reservedPorts {
+	for _, r := range slices.Concat(reservedPorts, distributionPorts) {
 		ranges = append(ranges, fmt.Sprintf("[%d, %d]", r.first, r.last))
 	}
 	want := "[" + strings.Join(ranges, ", ") + "]"

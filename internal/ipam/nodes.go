@@ -64,7 +64,7 @@ type Ports map[service.Port]types.NamespacedName
 func (all Ports) Claim(key types.NamespacedName, ports []service.Port, pool *config.Pool) *service.Refusal {
 	for _, p := range ports {
 		holder, taken := all[p]
-		switch user := config.PortUser(p.Number); {
+		switch user, _ := config.PortUser(p.Number); {
 		case user != "":
 			return refuse(PortNotAllowed, "port %v on the addresses of nodes belongs to %s: "+
 				"use another port, or request another pool than %s", p, user, pool.Name)

@@ -128,6 +128,8 @@ func typeOf(s schema) string {
 		return "label selector"
 	case isCondition:
 		return "condition"
+	case s.Type == "array" && s.Items != nil && s.Items.Schema != nil && s.Items.Schema.XIntOrString:
+		return "list of integers or strings"
 	case s.Type == "array" && s.Items != nil && s.Items.Schema != nil:
 		return "list of " + typeOf(*s.Items.Schema) + "s"
 	case s.Type == "string" && strings.Contains(s.Pattern, "[hms]"):
