@@ -21,7 +21,12 @@ type Endpoints struct {
 	Identity uint64            // see Backends
 	Serving  []netip.Addr      // of those that are Ready or Terminating
 	UDP      map[string]uint16 // the target ports, by the names of the Service's ports, if there are pods on the speaker's own node
+
+	APIServers []netip.AddrPort // all endpoints, ready or not, if Service is APIService
 }
+
+// APIService is the Service whose endpoints are the API servers.
+var APIService = types.NamespacedName{Namespace: corev1.NamespaceDefault, Name: "kubernetes"}
 
 type Endpoint struct {
 	Node        string // "" if it is outside of the cluster, such as a virtual machine
@@ -60,7 +65,24 @@ func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
 	if slices.ContainsFunc(out.All, func(e Endpoint) bool { return len(e.Pod) > 0 }) {
 		out.UDP = udpPorts(s.Ports)
 	}
+	if out.Service == APIService {
+		out.APIServers = socketsIn(s)
+	}
 	return out
+}
+
+// socketsIn returns each address of an EndpointSlice with each of its ports.
+func socketsIn(s *discoveryv1.EndpointSlice) (all []netip.AddrPort) {
+	for _, e := range s.Endpoints {
+		for _, text := range e.Addresses {
+			for _, p := range s.Ports {
+				if addr, err := netip.ParseAddr(text); err == nil && p.Port != nil {
+					all = append(all, netip.AddrPortFrom(addr, uint16(*p.Port)))
+				}
+			}
+		}
+	}
+	return all
 }
 
 // identityOf returns a hash of an endpoint. That of a pod stays the same if it gets another address, as after a reboot.

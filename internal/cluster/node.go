@@ -19,6 +19,7 @@ type Node struct {
 	Labels      labels.Set
 	Annotations map[string]string // nil if it was read from a NodeSummary
 	Addresses   []netip.Addr      // the internal ones, in the Node's order
+	External    []netip.Addr      // its ExternalIPs; nil if it was read from a NodeSummary
 	KubeletPort uint16            // 0 if it is unknown
 
 	Excluded           bool // by the label node.kubernetes.io/exclude-from-external-load-balancers
@@ -35,6 +36,12 @@ type Node struct {
 func NodeOf(n *corev1.Node) Node {
 	out := Summarized(Summarize(n))
 	out.Annotations = n.Annotations
+	for _, a := range n.Status.Addresses {
+		addr, err := netip.ParseAddr(a.Address)
+		if err == nil && a.Type == corev1.NodeExternalIP && len(out.External) < v1beta1.MaxNodeAddresses {
+			out.External = append(out.External, addr.Unmap())
+		}
+	}
 	return out
 }
 

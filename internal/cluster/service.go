@@ -23,11 +23,12 @@ type Service struct {
 	UID               types.UID
 	CreationTimestamp time.Time // by the API server's clock
 
-	Held       []service.Held
-	Labels     labels.Set // advertisements select the Service by them
-	IPv4, IPv6 Backends   // kube-proxy forwards each family to endpoints of the same family
-	Affinity   bool       // all connections of a client go to one endpoint
-	SameNode   bool       // trafficDistribution is PreferSameNode: a node with endpoints uses no others
+	Held       []service.Held // those that speakers announce
+	OnNodes    []netip.Addr   // the addresses of nodes that it uses. Speakers only try them
+	Labels     labels.Set     // advertisements select the Service by them
+	IPv4, IPv6 Backends       // kube-proxy forwards each family to endpoints of the same family
+	Affinity   bool           // all connections of a client go to one endpoint
+	SameNode   bool           // trafficDistribution is PreferSameNode: a node with endpoints uses no others
 	Ports      []int32
 	Serving    []netip.Addr // the endpoints that kube-proxy can use, sorted
 
@@ -71,15 +72,17 @@ func (s Service) Of(addr netip.Addr) Backends {
 // address may belong to a node, or another implementation announces it. If observes is true, it includes them, because the controller then
 // assigns none.
 func ServiceOf(svc *corev1.Service, observes bool) Service {
+	addresses := service.AddressesOf(svc)
 	out := Service{
-		UID: svc.UID, CreationTimestamp: svc.CreationTimestamp.Time, Held: service.AddressesOf(svc).From(service.Virtual), Labels: svc.Labels,
+		UID: svc.UID, CreationTimestamp: svc.CreationTimestamp.Time, Labels: svc.Labels,
+		Held: addresses.From(service.Virtual), OnNodes: addresses.From(service.OnNode).Addrs(),
 		Affinity: svc.Spec.SessionAffinity == corev1.ServiceAffinityClientIP,
 		SameNode: ptr.Deref(svc.Spec.TrafficDistribution, "") == corev1.ServiceTrafficDistributionPreferSameNode,
 		local:    svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
 		selector: len(svc.Spec.Selector) > 0,
 	}
 	if observes {
-		out.Held = service.AddressesOf(svc).From(service.Virtual, service.Foreign)
+		out.Held = addresses.From(service.Virtual, service.Foreign)
 	}
 	out.Egress, _ = service.Egress(svc)
 	for _, p := range svc.Spec.Ports {
@@ -148,7 +151,7 @@ func (b Backends) endsOn(node string) bool {
 func (s Service) equal(o Service) bool {
 	return s.UID == o.UID && s.Affinity == o.Affinity && s.Egress == o.Egress && maps.Equal(s.Pods, o.Pods) && maps.Equal(s.Servers, o.Servers) && slices.Equal(s.Ports, o.Ports) &&
 		slices.Equal(s.TCPPorts, o.TCPPorts) && slices.Equal(s.Clients, o.Clients) && s.Unreached == o.Unreached &&
-		slices.Equal(s.Serving, o.Serving) && s.SameNode == o.SameNode && maps.Equal(s.udp, o.udp) &&
+		slices.Equal(s.Serving, o.Serving) && s.SameNode == o.SameNode && maps.Equal(s.udp, o.udp) && slices.Equal(s.OnNodes, o.OnNodes) &&
 		slices.Equal(s.Held, o.Held) && s.IPv4.equal(o.IPv4) && s.IPv6.equal(o.IPv6) && maps.Equal(s.Labels, o.Labels)
 }
 

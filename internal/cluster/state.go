@@ -20,7 +20,8 @@ type State struct {
 	Self     string
 	Config   *config.Config
 	Services map[types.NamespacedName]Service
-	Holders  map[netip.Addr][]types.NamespacedName // the Services that share an address, sorted; each slice is replaced and never changed
+	Holders  byAddress // of the addresses that speakers announce
+	OnNodes  byAddress // of the addresses of nodes
 
 	Nodes   map[string]Node
 	Members map[string]network.Member // of the gossip ring, by node
@@ -47,7 +48,8 @@ func New(self string) *State {
 		Self:        self,
 		Config:      &config.Config{},
 		Services:    map[types.NamespacedName]Service{},
-		Holders:     map[netip.Addr][]types.NamespacedName{},
+		Holders:     byAddress{},
+		OnNodes:     byAddress{},
 		Nodes:       map[string]Node{},
 		Members:     map[string]network.Member{},
 		Gone:        map[string]*Absentee{},
@@ -135,24 +137,31 @@ func (s *State) SetService(key types.NamespacedName, c Service) {
 		return
 	}
 	before, now := old.addrs(), c.addrs()
-	for _, addr := range before {
-		s.Holders[addr] = slices.DeleteFunc(slices.Clone(s.Holders[addr]), func(k types.NamespacedName) bool { return k == key })
-		if len(s.Holders[addr]) == 0 {
-			delete(s.Holders, addr)
-		}
-	}
-	for _, addr := range now {
-		all := append(slices.Clone(s.Holders[addr]), key)
-		slices.SortFunc(all, func(x, y types.NamespacedName) int { return strings.Compare(x.String(), y.String()) })
-		s.Holders[addr] = all
-	}
-	if len(now)+len(c.Pods) == 0 {
+	reindex(s.Holders, key, before, now, s.changes.Addresses)
+	reindex(s.OnNodes, key, old.OnNodes, c.OnNodes, s.changes.OnNodes)
+	if len(now)+len(c.OnNodes)+len(c.Pods) == 0 {
 		delete(s.Services, key)
 	} else {
 		s.Services[key] = c
 	}
-	for _, addr := range append(before, now...) {
-		s.changes.Addresses[addr] = struct{}{}
+}
+
+// byAddress has the Services that share each address, sorted. Each slice is replaced and never changed.
+type byAddress = map[netip.Addr][]types.NamespacedName
+
+// reindex replaces the addresses of a Service in an index, and adds all of them to changed.
+func reindex(index byAddress, key types.NamespacedName, before, now []netip.Addr, changed map[netip.Addr]struct{}) {
+	for _, addr := range before {
+		index[addr] = slices.DeleteFunc(slices.Clone(index[addr]), func(k types.NamespacedName) bool { return k == key })
+		if len(index[addr]) == 0 {
+			delete(index, addr)
+		}
+		changed[addr] = struct{}{}
+	}
+	for _, addr := range now {
+		all := append(slices.Clone(index[addr]), key)
+		slices.SortFunc(all, func(x, y types.NamespacedName) int { return strings.Compare(x.String(), y.String()) })
+		index[addr], changed[addr] = all, struct{}{}
 	}
 }
 
@@ -161,13 +170,14 @@ type Changes struct {
 	At        time.Time               // of the Update
 	Config    bool                    // the configuration
 	Addresses map[netip.Addr]struct{} // whose Services changed
+	OnNodes   map[netip.Addr]struct{} // the same for addresses of nodes
 	Nodes     map[string]struct{}     // nodes and members
 	Subnets   bool                    // a subnet that contains a Service's address was added to the members, or removed
 	Eligible  map[string]struct{}     // the nodes whose eligibility changed for any address; nil with Subnets, which can concern all
 }
 
 func newChanges() Changes {
-	return Changes{Addresses: map[netip.Addr]struct{}{}, Nodes: map[string]struct{}{}}
+	return Changes{Addresses: map[netip.Addr]struct{}{}, OnNodes: map[netip.Addr]struct{}{}, Nodes: map[string]struct{}{}}
 }
 
 // Update evaluates what was set since the last call, and returns what changed.

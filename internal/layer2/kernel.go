@@ -18,6 +18,12 @@ type KernelAddress struct {
 	Interface string // an interface on which the kernel answers clients for it
 }
 
+// HasAddress reports whether an interface of this node has an address, and whether the addresses have been listed yet.
+func (a *Announcer) HasAddress(addr netip.Addr) (has, known bool) {
+	known = a.node.addresses.Loaded()
+	return a.node.addresses.Has(addr), known
+}
+
 // KernelAddresses returns the addresses for which ours returns true and the node's kernel answers clients, sorted. Clients
 // ask on the interfaces with the subnet of an address, and on those for which clients returns true. Changed is signaled
 // when the result may be different, unless only arp_ignore has changed.

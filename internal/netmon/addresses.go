@@ -86,6 +86,13 @@ func (a *Addresses) set(index int, p netip.Prefix, there bool, now lifetime) (ch
 	return true
 }
 
+// Loaded reports whether the addresses have been listed.
+func (a *Addresses) Loaded() bool {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	return a.byLink != nil
+}
+
 // Has reports whether this node's kernel has an address.
 func (a *Addresses) Has(addr netip.Addr) bool {
 	a.mu.RLock()

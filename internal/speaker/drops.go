@@ -46,7 +46,6 @@ type kernelPart struct {
 	full     int                    // the size of the kernel's connection tracking table if it is full, else 0
 	wasFull  time.Time              // when it was last found full
 	bridged  string                 // see filteredGuests
-	ipvs     bool                   // kube-proxy uses IPVS
 	v4, v6   routing
 
 	tableFull func() (limit int, full bool)
@@ -58,7 +57,6 @@ func newKernel(base basePart, reg prometheus.Registerer) *kernelPart {
 		"Addresses of Services for which this node's kernel itself answers, because they are bound to an interface.")
 	return &kernelPart{
 		basePart: base, gauge: gauge, tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks,
-		ipvs: kubeproxy.UsesIPVS(), // the controller assigns addresses as soon as it has the first status
 	}
 }
 
@@ -72,7 +70,6 @@ func (k *kernelPart) update(c *changes) time.Time {
 	}
 	if due {
 		k.checked = c.now
-		k.ipvs = kubeproxy.UsesIPVS()
 		k.updateDrops()
 		k.published.dropped = k.dropped()
 	}
@@ -81,7 +78,6 @@ func (k *kernelPart) update(c *changes) time.Time {
 
 // addStatus adds for which addresses the kernel answers, and which packets it drops.
 func (k *kernelPart) addStatus(s *v1beta1.SpeakerStatus) {
-	s.IPVS = k.ipvs
 	for _, a := range k.kernel[:min(len(k.kernel), mostListed)] {
 		one := v1beta1.KernelAddress{Address: a.Addr.String(), Bound: a.Bound, Interface: a.Interface}
 		s.KernelAddresses = append(s.KernelAddresses, one)

@@ -28,6 +28,7 @@ type Layer2 interface {
 	Interfaces() []layer2.Interface
 	Attached() []string // also the interfaces without carrier, but no ports of bridges or bonds
 	Conflicts() []layer2.Conflict
+	HasAddress(netip.Addr) (has, known bool)
 	KernelAddresses(ours func(netip.Addr) bool, clients func(layer2.Interface) bool) []layer2.KernelAddress
 	FilteredInterfaces(clients func(layer2.Interface) bool) ([]layer2.Filtered, error)
 	Changed() <-chan struct{} // for all of these, and for Answers and Silent

@@ -122,7 +122,8 @@ func (l *Loop) read() *changes {
 			l.readMembers(c)
 		}
 	}
-	c.addresses = l.updateState(c.now).Addresses
+	changed := l.updateState(c.now)
+	c.addresses, c.onNodes = changed.Addresses, changed.OnNodes
 	return c
 }
 

@@ -199,6 +199,7 @@ func (d *fakeDriver) Conflicts() []layer2.Conflict {
 	defer d.mu.Unlock()
 	return d.conflicts
 }
+func (d *fakeDriver) HasAddress(addr netip.Addr) (has, known bool) { return addr.IsPrivate(), true }
 func (d *fakeDriver) KernelAddresses(ours func(netip.Addr) bool, _ func(layer2.Interface) bool) (out []layer2.KernelAddress) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -94,6 +94,7 @@ func New(c Config) *Loop {
 		newLeases(base),                 // after layer 2, because the owner of an address renews its lease
 		newDiagnosis(base, c),           // before its results are reported
 		newKernel(base, c.Registerer),   // after all that announces, because it checks the result
+		&hostPart{basePart: base},       // after steering, which looks for the rules of kube-proxy
 		newOthers(base, c),              // before the announcements, which depend on who is present
 		newStatus(base, l.reportStatus), // after all parts that add to the status
 		newAnnouncements(base),          // after all parts that change announcements

@@ -119,6 +119,7 @@ type published struct {
 type changes struct {
 	cluster.News
 	addresses map[netip.Addr]struct{} // whose Services changed
+	onNodes   map[netip.Addr]struct{} // the same for addresses of nodes
 	now       time.Time
 	joined    bool            // until then, only routes are announced
 	proven    bool            // false while this node may not serve yet, see StartCarefully

@@ -28,8 +28,9 @@ type Reach interface {
 // TryAddresses makes the loop try addresses of other nodes, and report the results. It must be called before Run.
 func (l *Loop) TryAddresses(r Reach) { partOf[*reachPart](l).driver = r }
 
-// reachPart selects which addresses this node tries. Each owner has witnesses, which try all of its addresses. Those that are announced by BGP
-// alone have no owner; the witnesses of each group of them send their packets to a router, which selects a node.
+// reachPart selects which addresses this node tries. Each node has witnesses, which try all addresses that it owns or has.
+// Those that are announced by BGP alone have no owner; the witnesses of each group of them send their packets to a
+// router, which selects a node.
 type reachPart struct {
 	basePart
 	driver Reach // nil if nothing is tried
@@ -90,17 +91,18 @@ func (r *reachPart) update(c *changes) time.Time {
 	if r.driver == nil || !c.joined {
 		return time.Time{}
 	}
-	addrs := maps.Keys(c.announced)
+	maps.Copy(c.announced, c.onNodes) // no part follows
+	addrs := slices.Collect(maps.Keys(c.announced))
 	all := r.updateRequest(c.Nodes, c.now) || r.wish == nil
 	r.stale = r.stale || all // a request is also answered with what cannot be tried
 	if c.ring || c.Nodes != nil || c.links || all {
-		all = r.updatePaths() || all
+		all = r.updatePaths() || all || c.Nodes != nil && len(r.state.OnNodes) > 0
 	}
 	if all {
-		addrs = maps.Keys(r.state.Holders)
+		addrs = slices.AppendSeq(slices.Collect(maps.Keys(r.state.Holders)), maps.Keys(r.state.OnNodes))
 	}
 	next := map[reach.Key]reach.Attempt{}
-	for addr := range addrs {
+	for _, addr := range addrs {
 		r.attempts(addr, next)
 	}
 	sameNumber := len(next) == r.numberAt(c.announced)
@@ -248,7 +250,7 @@ func (r *reachPart) results() (out []v1beta1.Attempt) {
 		}
 	}
 	for addr := range r.request.addrs {
-		for _, service := range r.state.Holders[addr] {
+		for _, service := range slices.Concat(r.state.Holders[addr], r.state.OnNodes[addr]) {
 			if key := (reach.Key{Service: service, Addr: addr}); r.wish[key] == (reach.Attempt{}) {
 				skipped := reach.Report{Verdict: v1beta1.ResultSkipped, Reason: r.whySkipped(key)}
 				out = append(out, reportedAttempt(key, reach.Attempt{Request: r.request.id}, skipped))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/network"
@@ -107,6 +108,35 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		synctest.Wait()
 		if got := driver.tries(); got != "" {
 			t.Errorf("a single node tries %s", got)
+		}
+	})
+}
+
+func TestAddressesOfNodesAreTriedAndNotAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		driver := &fakeReach{}
+		w := newWorldWith(t, func(l *Loop) { l.TryAddresses(driver) })
+		eth0 := on("eth0", "192.0.2.0/24")
+		eth0.MAC, eth0.IPv4 = network.MAC{2, 0, 0, 0, 0, 2}, netip.MustParseAddr("192.0.2.12")
+		w.ring.become(nil, alive("n2", eth0))
+		behindNAT := netip.MustParseAddr("203.0.113.12")
+		for _, c := range []struct {
+			addrs  []netip.Addr
+			hasPod bool
+			want   string
+		}{
+			{[]netip.Addr{behindNAT}, true, ""},
+			{[]netip.Addr{behindNAT, eth0.IPv4}, true, "web:80 of 02:00:00:00:00:02"},
+			{[]netip.Addr{eth0.IPv4}, false, ""},
+			{[]netip.Addr{eth0.IPv4}, true, "web:80 of 02:00:00:00:00:02"},
+			{nil, true, ""},
+		} {
+			w.serve("web", cluster.Service{OnNodes: c.addrs, TCPPorts: []uint16{80}, IPv4: cluster.Backends{Anywhere: c.hasPod}})
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if got, owner := driver.tries(), w.loop.owner.Decision(eth0.IPv4).Owner; got != c.want || owner != "" {
+				t.Errorf("%+v: n1 tries %q, and the owner is %q", c, got, owner)
+			}
 		}
 	})
 }

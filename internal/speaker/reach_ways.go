@@ -60,8 +60,11 @@ func (r *reachPart) updatePaths() (changed bool) {
 	return changed
 }
 
-// mayWitness reports whether this node is a witness on any way to an address. It is cheaper than wayTo.
+// mayWitness reports whether this node can be a witness on any way to an address. It is cheaper than wayTo.
 func (r *reachPart) mayWitness(addr netip.Addr) bool {
+	if r.state.OnNodes[addr] != nil {
+		return true // there are few
+	}
 	if owner := r.owner.Decision(addr).Owner; owner != "" {
 		return slices.ContainsFunc(r.paths[owner], func(p path) bool { return p.witness })
 	}
@@ -78,6 +81,8 @@ type way struct {
 // wayTo returns how this node can try an address, or why it cannot.
 func (r *reachPart) wayTo(addr netip.Addr) (w way, skipped v1beta1.AttemptReason) {
 	switch d := r.owner.Decision(addr); {
+	case r.state.OnNodes[addr] != nil:
+		return r.wayToNode(addr)
 	case d.Owner == "":
 		return r.wayThroughRouter(addr)
 	case d.Owner == r.node || d.StandIn == r.node: // a node does not answer its own ARP requests
@@ -103,6 +108,25 @@ func (r *reachPart) wayToOwner(addr netip.Addr, owner string) (w way, skipped v1
 	w.Steered = r.state.AllNodes(addr) && r.state.Members[owner].Health.Steers && r.announcesOn(p.own)
 	w.services, _ = r.state.Divide(owner, addr, r.state.Holders[addr])
 	return w, ""
+}
+
+// wayToNode selects the link on which another node has an address of its own.
+func (r *reachPart) wayToNode(addr netip.Addr) (w way, skipped v1beta1.AttemptReason) {
+	if self := r.state.Nodes[r.node]; slices.Contains(self.Addresses, addr) || slices.Contains(self.External, addr) {
+		return w, v1beta1.AttemptOwner
+	}
+	for _, node := range slices.Sorted(maps.Keys(r.paths)) {
+		for _, p := range r.paths[node] {
+			has := p.theirs.Address(addr.Is4()) == addr || slices.Contains(r.state.Nodes[node].Addresses, addr)
+			if has && subnetWith(p.own, addr).IsValid() && p.own.Address(addr.Is4()).IsValid() {
+				w = way{Attempt: attemptOn(p.own, addr), witness: p.witness}
+				w.Via, w.Ask = p.theirs.MAC, false // the node's kernel answers ARP and NDP, not Herald
+				w.services, _ = r.state.Divide(node, addr, r.state.OnNodes[addr])
+				return w, ""
+			}
+		}
+	}
+	return w, v1beta1.AttemptOtherNetwork
 }
 
 // wayThroughRouter selects a router for an address that only BGP announces.

@@ -151,7 +151,8 @@ func (s *Planner) applicants() (out []applicant) {
 		if svc.Egress == "" && !byPool {
 			continue // as nearly always: there may be 10,000
 		}
-		if policy := s.EgressPolicy(svc); policy != v1beta1.EgressNone {
+		onlyTried := len(svc.Held)+len(svc.Pods) == 0 // it has addresses of nodes
+		if policy := s.EgressPolicy(svc); policy != v1beta1.EgressNone && !onlyTried {
 			out = append(out, applicant{Service: svc, key: key, asks: svc.Egress != "", required: policy == v1beta1.EgressRequired})
 		}
 	}
