@@ -88,7 +88,10 @@ func BenchmarkAssign(b *testing.B) {
 		began := time.Now()
 		c.patch(b, func(i int) kube.ServiceStatus {
 			return kube.ServiceStatus{Addresses: []netip.Addr{netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)})}, Pool: "many",
-				Allocated: &metav1.Condition{Status: metav1.ConditionTrue, Reason: service.ReasonAssigned, Message: fmt.Sprintf("Holds 198.18.%d.%d from pool many", i>>8, i&255)}}
+				Conditions: []metav1.Condition{{
+					Type: service.ConditionAllocated, Status: metav1.ConditionTrue, Reason: service.ReasonAssigned,
+					Message: fmt.Sprintf("Holds 198.18.%d.%d from pool many", i>>8, i&255),
+				}}}
 		})
 		c.await(b, true)
 		bare = append(bare, time.Since(began))

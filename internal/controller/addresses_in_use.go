@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"go4.org/netipx"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/service"
 )
@@ -23,9 +21,8 @@ func (b *state) updateNode(n *corev1.Node) {
 		texts = append(texts, a.Address) // including host names, which setUser ignores
 	}
 	b.setUser(ipam.User{ID: "node/" + n.Name, Name: "Node " + n.Name}, texts)
-	b.nodePools.setNode(n)
+	b.notify(func(p part) { p.setNode(n) })
 	b.updateServiceLB(n)
-	b.allocateWaiting()
 }
 
 // updateAPIServers sets the addresses of the API servers. A Service can request them, because it may be how they are reached.
@@ -82,38 +79,15 @@ func (b *state) useEnds(p netip.Prefix, presumed bool) {
 	}
 }
 
-// updateSubnets adds the subnets that speakers report, or presumes them from the Nodes' addresses.
-func (c *Controller) updateSubnets() {
-	if c.speakers != nil {
-		c.state.updateSubnets(c.speakers.subnets())
+// readSubnets adds the subnets that speakers report, or presumes them from the Nodes' addresses.
+func (b *state) readSubnets(f facts) {
+	if b.hasSpeakers {
+		b.updateSubnets(f.speakers.Subnets())
 		return
 	}
-	for _, obj := range c.nodes.GetStore().List() {
-		c.state.presumeSubnets(obj.(*corev1.Node))
+	for _, n := range f.nodes {
+		b.presumeSubnets(n)
 	}
-}
-
-// subnetsOf returns the subnets that a speaker reports, except those of single hosts and point-to-point links.
-func subnetsOf(s *v1beta1.Speaker) (all []netip.Prefix) {
-	for _, i := range s.Status.Interfaces {
-		for _, text := range i.Subnets {
-			if p, err := netip.ParsePrefix(text); err == nil && p.Addr().BitLen()-p.Bits() > 1 {
-				all = append(all, p.Masked())
-			}
-		}
-	}
-	return all
-}
-
-// subnets returns the subnets that all speakers report.
-func (s *speakers) subnets() (all []netip.Prefix) {
-	if s == nil {
-		return nil
-	}
-	for _, speaker := range s.all() {
-		all = append(all, subnetsOf(speaker)...)
-	}
-	return all
 }
 
 const (
@@ -136,24 +110,16 @@ func (s *speakers) await(ctx context.Context) {
 	}
 	first, cancel := context.WithTimeout(ctx, firstPatience)
 	defer cancel()
-	cache.WaitForCacheSync(first.Done(), func() bool { return len(s.nodes.GetStore().ListKeys()) == 0 || s.reported() })
+	cache.WaitForCacheSync(first.Done(), func() bool { return len(s.nodes.GetStore().ListKeys()) == 0 || s.evaluate().Reported() })
 }
 
-// reported reports whether any speaker has written its status.
-func (s *speakers) reported() bool {
-	return slices.ContainsFunc(s.all(), func(speaker *v1beta1.Speaker) bool {
-		status := speaker.Status
-		return len(status.Interfaces)+len(status.Conditions)+len(status.Sessions) > 0
-	})
-}
-
-// setUses records the addresses that a Service uses and Herald did not assign: its spec.externalIPs, and those that another
+// setUses records the addresses and ports that a Service uses and Herald did not assign: its spec.externalIPs, and those that another
 // client wrote to its status. For a Service that Herald serves, the caller passes the latter as theirs.
 func (b *state) setUses(svc *corev1.Service, theirs []string) {
 	key, rival := keyOf(svc), false
 	foreign := b.services[key] == nil && svc.Spec.Type == corev1.ServiceTypeLoadBalancer
 	if foreign {
-		for _, h := range service.AddressesOf(svc).From(service.Virtual, service.Foreign) {
+		for _, h := range service.AddressesOf(svc) {
 			theirs = append(theirs, h.Addr.String())
 			rival = rival || h.Origin != service.Foreign
 		}
@@ -166,8 +132,10 @@ func (b *state) setUses(svc *corev1.Service, theirs []string) {
 	if len(external)+len(theirs) == 0 {
 		delete(b.users, key)
 	}
-	b.setUser(ipam.User{ID: "externalIPs/" + key.String(), Name: fmt.Sprintf("Service %s in its spec.externalIPs", key), Service: key}, external)
-	user := ipam.User{ID: "status/" + key.String(), Name: fmt.Sprintf("Service %s", key), Service: key, Rival: rival, Created: svc.CreationTimestamp.Time}
+	user := ipam.User{Service: key, Ports: service.Ports(svc), Created: svc.CreationTimestamp.Time}
+	user.ID, user.Name = "externalIPs/"+key.String(), fmt.Sprintf("Service %s in its spec.externalIPs", key)
+	b.setUser(user, external)
+	user.ID, user.Name, user.Rival = "status/"+key.String(), fmt.Sprintf("Service %s", key), rival
 	if class := svc.Spec.LoadBalancerClass; foreign && class != nil {
 		user.Name += " of class " + service.Quote(*class)
 	}

@@ -15,9 +15,12 @@ import (
 	"heraldlb.io/herald/internal/service"
 )
 
-// announcedCondition returns the condition service.ConditionAnnounced of a Service with these addresses. If unsettled is true, the
-// condition may change within seconds, and should be written only if it stays.
+// announcedCondition returns the condition service.ConditionAnnounced of a Service for which speakers announce these addresses,
+// or nil. If unsettled is true, the condition may change within seconds, and should be written only if it stays.
 func announcedCondition(addrs []netip.Addr, all []reports.Announcement) (c *metav1.Condition, unsettled bool) {
+	if len(addrs) == 0 {
+		return nil, false
+	}
 	c = &metav1.Condition{Type: service.ConditionAnnounced, Status: metav1.ConditionTrue, Reason: service.ReasonAnnounced}
 	var messages []string
 	for _, addr := range addrs {
@@ -148,15 +151,15 @@ func differ(x, y *metav1.Condition) bool {
 // nextReported returns the conditions that a Service should have according to the speakers, or nil if it has them or must wait.
 func (c *Controller) nextReported(key types.NamespacedName, now time.Time) (e *serviceState, next *reported) {
 	e = c.state.services[key]
-	if e == nil || e.leaving || len(e.leases) == 0 || e.nodePool != "" {
+	if e == nil || e.leaving || len(e.addresses) == 0 {
 		return e, nil
 	}
 	announcements, attempts := c.speakers.reports(key)
 	if c.state.replaceTaken(e, announcements) {
 		return e, nil
 	}
-	announced, unsettled := announcedCondition(addrsOf(e.leases), announcements)
-	reachable, unsure := reachableCondition(addrsOf(e.leases), attempts, announcements, e)
+	announced, unsettled := announcedCondition(e.addresses.From(service.Virtual).Addrs(), announcements)
+	reachable, unsure := reachableCondition(e.addresses.Addrs(), attempts, announcements, e)
 	if unsettled = unsettled || unsure; !unsettled {
 		e.unsettledSince = time.Time{}
 	} else {

@@ -170,6 +170,7 @@ func (w *world) node(name string) {
 	s := &v1beta1.Speaker{}
 	s.Name = name
 	s.Status.Conditions = []metav1.Condition{{Type: v1beta1.SpeakerReady, Status: metav1.ConditionTrue, Reason: "Announces"}}
+	s.Status.ServiceProxy = v1beta1.ProxyOther
 	w.Create("speakers", s)
 	n := &corev1.Node{}
 	n.Name = name
@@ -398,10 +399,10 @@ func TestBGPPeerReportsProblemsOfSpeakers(t *testing.T) {
 		w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionTrue, "ResolvedRefs")
 		missing := v1beta1.BGPSession{Peer: "tor", State: "Waiting", Reason: "SecretNotFound", LastError: "Secret x not found in Herald's namespace: create it"}
 		for _, node := range []string{"n1", "n2"} {
-			s := &v1beta1.Speaker{}
-			s.Name = node
-			s.Status.Sessions = []v1beta1.BGPSession{missing, {Peer: "fine", State: "Idle", LastError: "connection refused"}}
-			w.Create("speakers", s)
+			w.node(node)
+			w.EditSpeaker(node, func(s *v1beta1.Speaker) {
+				s.Status.Sessions = []v1beta1.BGPSession{missing, {Peer: "fine", State: "Idle", LastError: "connection refused"}}
+			})
 		}
 		w.hasCondition("tor", of("tor"), config.ConditionResolvedRefs, metav1.ConditionFalse, "SecretNotFound")
 		wait.For(t, "both nodes are named", func() bool {
@@ -452,7 +453,7 @@ func TestReasonWhyAServiceWasNeverAnnouncedIsAnEvent(t *testing.T) {
 			svc.Status.Conditions = []metav1.Condition{*tc.had}
 		}
 		got := ""
-		for _, e := range eventsOf(serviceState{svc: svc}, kube.ServiceStatus{Announced: tc.want}) {
+		for _, e := range eventsOf(serviceState{svc: svc}, kube.ServiceStatus{Conditions: []metav1.Condition{*tc.want}}) {
 			got += fmt.Sprint(e.reason, " ", e.warning)
 		}
 		if got != tc.event {

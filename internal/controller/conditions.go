@@ -26,8 +26,6 @@ const (
 	reasonNotAccepted        = "NotAccepted"
 )
 
-const poolDraining = "The pool is draining: it assigns no new addresses"
-
 // statusOf returns the desired status of a configuration object. counts and reserved, the addresses that others use,
 // are for pools.
 func statusOf(kind string, problems []config.Problem, counts []ipam.Count, reserved []ipam.Reserved) v1beta1.IPAddressPoolStatus {
@@ -47,9 +45,11 @@ func statusOf(kind string, problems []config.Problem, counts []ipam.Count, reser
 			}
 		}
 		for _, n := range counts {
-			if n.Family == corev1.IPv4Protocol {
+			switch {
+			case n.Empty():
+			case n.Family == corev1.IPv4Protocol:
 				out.IPv4 = addressCounts(n)
-			} else {
+			default:
 				out.IPv6 = addressCounts(n)
 			}
 		}
@@ -162,7 +162,10 @@ func available(accepted metav1.ConditionStatus, counts []ipam.Count) metav1.Cond
 		case n.Free():
 			c.Status = metav1.ConditionTrue
 		case n.Draining:
-			c.Reason, c.Message = string(ipam.PoolDraining), poolDraining
+			c.Reason, c.Message = string(ipam.PoolDraining), "The pool is draining: it assigns no new addresses"
+			return c
+		case n.Refusal != nil:
+			c.Reason, c.Message = string(n.Refusal.Reason), text.Sentence(n.Refusal.Message)
 			return c
 		case n.AwaitsPrefix && n.Total.Sign() == 0:
 			exhausted, reason = append(exhausted, ipam.NoPrefix), ipam.PrefixUnknown

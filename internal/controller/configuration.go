@@ -10,9 +10,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
-	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/kube"
-	"heraldlb.io/herald/internal/reports"
 )
 
 // configuration is the configuration in force and the objects that define it.
@@ -22,8 +20,6 @@ type configuration struct {
 	problems map[queueKey][]config.Problem
 	valid    *config.Config                           // the accepted objects
 	accepted []config.Pool                            // the pools, and those that exist but are rejected
-	prefixes reports.Prefixes                         // for the host parts of pools
-	pools    []config.Pool                            // in force: accepted with prefixes
 	want     map[queueKey]v1beta1.IPAddressPoolStatus // the desired status of each object, computed by review
 }
 
@@ -132,26 +128,9 @@ func (c *Controller) configure() (changed bool) {
 		c.config.problems[s] = append(c.config.problems[s], p)
 	}
 	c.config.valid, c.config.accepted = cfg, poolsInForce(cfg, r.Pools)
-	if c.config.followsNodes() {
-		c.updatePrefixes()
-	}
-	c.updatePools()
+	c.state.configure(c.facts())
+	c.requestEndpoints(r)
 	return true
-}
-
-// updatePools puts the accepted pools in force, with their current prefixes.
-func (c *Controller) updatePools() {
-	c.config.pools = config.WithPrefixes(c.config.accepted, c.config.prefixes.Current())
-	c.state.onNodes = c.config.prefixes.OnNodes
-	c.state.updatePools(c.config.pools)
-	if !c.observe && slices.ContainsFunc(c.config.pools, config.Pool.OnNodes) {
-		idle.Notify(c.needEndpoints)
-	}
-}
-
-// followsNodes reports whether a pool takes its prefix from the nodes.
-func (c *configuration) followsNodes() bool {
-	return slices.ContainsFunc(c.accepted, config.Pool.FollowsNodes)
 }
 
 type objectCount struct{ kind, state string }

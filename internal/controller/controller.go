@@ -8,6 +8,8 @@
 // free again only when the API server no longer shows it on the Service. Therefore no address is lost or assigned twice.
 // Nothing is decided before Services, namespaces and configuration have been read.
 //
+// The core knows no kind of pool. What only some pools or Services need is in parts: see part.
+//
 // The package announces nothing, and never changes a Service of another class.
 package controller
 
@@ -25,13 +27,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/kube"
-	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 	"heraldlb.io/herald/internal/watchdog"
 )
@@ -68,10 +70,9 @@ type Controller struct {
 	documents                   *documents // nil unless the configuration is a ConfigMap: its documents have no status of their own
 	speakers                    *speakers  // nil if the configuration is a ConfigMap: then speakers have no CRDs for their reports
 
-	needEndpoints chan struct{} // receives a value when a pool has the addresses of nodes
+	needEndpoints chan struct{} // receives a value when a part needs EndpointSlices
 
-	pause   time.Duration // reviewPause
-	settles time.Duration // reports.PrefixSettles
+	pause time.Duration // reviewPause
 
 	mu        watchdog.Mutex // protects the fields below
 	queue     *queue
@@ -93,7 +94,6 @@ func New(o Options) *Controller {
 		namespaces: o.Client.Namespaces(),
 		source:     o.Config,
 		pause:      reviewPause,
-		settles:    reports.PrefixSettles,
 		state:      newState(o.Class),
 
 		needEndpoints: make(chan struct{}, 1),
@@ -174,9 +174,17 @@ func (c *Controller) Run(ctx, held context.Context) error {
 	if c.awaitCaches(ctx); ctx.Err() != nil {
 		return nil
 	}
+	hasEndpoints := make(chan struct{})
+	working.Go(func() { c.watchEndpoints(ctx, hasEndpoints) })
+	if c.requestEndpoints(c.source.Resources()) {
+		select {
+		case <-hasEndpoints:
+		case <-time.After(endpointsPatience):
+		case <-ctx.Done():
+			return nil
+		}
+	}
 	services := c.startAssigning()
-	updateState := func(change func(*state)) { c.update(func() { change(c.state) }) }
-	working.Go(func() { watchEndpoints(ctx, c.client, c.needEndpoints, updateState) })
 	level.Info(c.logger).Log("msg", "assigning addresses", "services", services, "observe", c.observe)
 	c.metrics.leading.Set(1)
 	defer c.metrics.leading.Set(0)
@@ -218,10 +226,7 @@ func (c *Controller) addHandlers() (stop func(), err error) {
 		c.speakers.reset(c.queue)
 		handlers[c.speakers.slices] = c.sliceHandler()
 		handlers[c.speakers.summaries] = cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, obj any) { c.summarize(obj) }, DeleteFunc: c.summarize}
-		handlers[c.speakers.speakers] = c.handler(func(types.NamespacedName) {
-			c.updateSpeakers()
-			c.reviewSoon()
-		})
+		handlers[c.speakers.speakers] = c.handler(func(types.NamespacedName) { c.updateSpeakers() })
 	}
 	remove, err := kube.Handle(handlers)
 	if err != nil {
@@ -314,33 +319,42 @@ func (c *Controller) startAssigning() int {
 	return len(c.state.services)
 }
 
-// readCaches reads the caches: first the addresses that others use, then the Services.
+// readCaches passes the content of the caches to a new state.
 func (c *Controller) readCaches() {
-	for _, obj := range c.nodes.GetStore().List() {
-		c.state.updateNode(obj.(*corev1.Node))
+	c.state.read(c.facts(), listOf[corev1.Namespace](c.namespaces), c.apiServers)
+}
+
+// facts returns what the caches contain now.
+func (c *Controller) facts() facts {
+	f := facts{
+		now: time.Now(), config: c.config.valid, pools: c.config.accepted, objects: c.config.objects,
+		nodes:    listOf[corev1.Node](c.nodes),
+		services: func() []*corev1.Service { return listOf[corev1.Service](c.services) },
+	}
+	if ns, exists, _ := c.namespaces.GetStore().GetByKey(metav1.NamespaceSystem); exists {
+		f.cluster = string(ns.(metav1.Object).GetUID())
 	}
 	if c.speakers != nil {
-		c.state.nodePools.setSpeakers(c.speakers.all(), c.speakers.evaluate())
+		f.speakers, f.acting = c.speakers.evaluate(), c.assigning && !c.observe && c.speakers.synced()
 	}
-	c.updateSubnets()
-	c.state.updateAPIServers(c.apiServers)
-	for _, obj := range c.namespaces.GetStore().List() {
-		ns := obj.(*corev1.Namespace)
-		c.state.updateNamespace(ns.Name, ns.Labels)
+	return f
+}
+
+// listOf returns the objects in a cache.
+func listOf[T any](informer cache.SharedIndexInformer) (all []*T) {
+	for _, obj := range informer.GetStore().List() {
+		all = append(all, obj.(*T))
 	}
-	var services []*corev1.Service
-	for _, obj := range c.services.GetStore().List() {
-		services = append(services, obj.(*corev1.Service))
-	}
-	c.state.start(services, time.Now())
+	return all
 }
 
 // recompute computes from scratch what a new controller would assign. With Observe another program assigns the addresses, so
 // earlier results must not count.
 func (c *Controller) recompute() {
 	c.configure()
-	c.followPrefixes()
 	c.state = newState(c.class)
-	c.updatePools()
+	c.state.hasSpeakers = c.speakers != nil
+	c.state.setEndpoints(nil)
+	c.state.configure(c.facts())
 	c.readCaches()
 }

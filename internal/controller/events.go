@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -23,9 +24,6 @@ const (
 	eventAddressReplaced       = "AddressReplaced"
 	eventAllocationFailed      = "AllocationFailed"
 	eventAnnotationIgnored     = "AnnotationIgnored"
-	eventLeaseChanged          = "LeaseChanged"
-	eventLeased                = "Leased"
-	eventNotLeased             = "NotLeased"
 	eventNotAnnounced          = "NotAnnounced"
 	eventNotReachable          = "NotReachable"
 	eventReachable             = "Reachable"
@@ -63,41 +61,55 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 		}
 	}
 	if !want.OthersIngress {
-		for _, h := range append(service.AddressesOf(e.svc).From(service.Virtual, service.Foreign), recorded(e.svc).Addresses.From(service.OnNode)...) {
+		for _, h := range e.before() {
 			if !explained[h.Addr] && !slices.Contains(want.Addresses, h.Addr) {
-				all = append(all, event{false, eventAddressReleased, released(e.svc, h.Addr, want.Addresses), []netip.Addr{h.Addr}, ""})
+				all = append(all, event{false, eventAddressReleased, e.released(h), []netip.Addr{h.Addr}, ""})
 			}
 		}
 	}
-	gained := slices.DeleteFunc(slices.Clone(e.leases), func(l ipam.Lease) bool { return shows(e.svc, l.Addr) })
+	gained := slices.DeleteFunc(slices.Clone(e.addresses), func(l service.Held) bool { return e.shows(l.Addr) })
 	if len(gained) > 0 {
 		why := ""
 		if e.passed != "" {
 			why = ", because others have none for it: " + e.passed
 		}
-		all = append(all, event{false, eventAddressAssigned, "Assigned " + spell(gained) + why, addrsOf(gained), ""})
+		all = append(all, event{false, eventAddressAssigned, "Assigned " + service.FormatAddresses(gained) + why, gained.Addrs(), ""})
 	}
-	if c, had := want.Allocated, service.Condition(e.svc); c != nil && c.Status == metav1.ConditionFalse &&
-		c.Reason != string(ipam.WaitingForDHCP) && (had == nil || had.Status != c.Status || had.Reason != c.Reason) {
+	allocated := want.Condition(service.ConditionAllocated)
+	if c, had := allocated, service.Condition(e.svc); c != nil && c.Status == metav1.ConditionFalse &&
+		!ipam.Pending(service.Reason(c.Reason)) && (had == nil || had.Status != c.Status || had.Reason != c.Reason) {
 		all = append(all, event{true, eventAllocationFailed, c.Message, nil, c.Reason})
 	}
-	for _, ignored := range service.Ignored(e.svc) {
-		if want.Allocated != nil && !slices.Contains(recorded(e.svc).Ignored, ignored.Name) {
+	for _, ignored := range e.req.Ignored {
+		if allocated != nil && !slices.Contains(e.req.Recorded.Ignored, ignored.Name) {
 			all = append(all, event{true, eventAnnotationIgnored, ignored.String(), nil, ""})
 		}
 	}
-	if c, had := want.Announced, service.Announced(e.svc); neverAnnounced(c, had) {
+	if c, had := want.Condition(service.ConditionAnnounced), service.Announced(e.svc); neverAnnounced(c, had) {
 		all = append(all, event{c.Reason != v1beta1.ReasonNoEndpoints, eventNotAnnounced, c.Message, nil, ""})
 	}
-	all = append(all, failureEvents(want.Reachable, service.Reachable(e.svc), eventNotReachable, eventReachable)...)
-	return append(all, failureEvents(want.Leased, service.Leased(e.svc), eventNotLeased, eventLeased)...)
+	for _, c := range want.Conditions {
+		if reasons, has := conditionEvents[c.Type]; has {
+			had := meta.FindStatusCondition(e.svc.Status.Conditions, c.Type)
+			all = append(all, failureEvents(&c, had, reasons.failed, reasons.recovered)...)
+		}
+	}
+	return all
+}
+
+// before returns the addresses that a Service shows, and those that a standby controller has removed without an event.
+func (e *serviceState) before() service.Addresses {
+	removed := slices.DeleteFunc(slices.Clone(e.req.Recorded.Addresses), func(h service.Held) bool {
+		return h.Origin == service.Virtual || e.shows(h.Addr)
+	})
+	return slices.Concat(e.req.Held, removed)
 }
 
 // failureEvents returns the event about a condition, which replaces had, if it has a new reason to be False or is True
 // again.
 func failureEvents(c, had *metav1.Condition, failed, recovered string) []event {
 	switch {
-	case c == nil || had != nil && had.Status == c.Status && had.Reason == c.Reason:
+	case had != nil && had.Status == c.Status && had.Reason == c.Reason:
 	case c.Status == metav1.ConditionFalse:
 		return []event{{true, failed, c.Message, nil, ""}}
 	case c.Status == metav1.ConditionTrue && had != nil && had.Status == metav1.ConditionFalse:
@@ -113,18 +125,15 @@ func neverAnnounced(c, had *metav1.Condition) bool {
 		(had == nil || had.Status != metav1.ConditionTrue && had.Reason != c.Reason)
 }
 
-// released returns the reason why a Service loses addr while it is to have the addresses now.
-func released(svc *corev1.Service, addr netip.Addr, now []netip.Addr) string {
-	if slices.ContainsFunc(recorded(svc).Addresses.From(service.OnNode), func(h service.Held) bool { return h.Addr == addr }) {
-		return fmt.Sprintf("%v is removed: its node no longer serves the Service", addr)
-	}
-	for _, other := range now {
-		isNew := !shows(svc, other) || config.HostPart(other) == config.HostPart(addr) && addr.Is6()
-		if isNew && service.FamilyOf(other) == service.FamilyOf(addr) {
-			return fmt.Sprintf("%v is replaced by %v", addr, other)
+// released returns the reason why a Service loses an address.
+func (e *serviceState) released(h service.Held) string {
+	for _, other := range e.addresses.Addrs() {
+		isNew := !e.shows(other) || config.HostPart(other) == config.HostPart(h.Addr) && h.Addr.Is6()
+		if isNew && service.FamilyOf(other) == service.FamilyOf(h.Addr) {
+			return fmt.Sprintf("%v is replaced by %v", h.Addr, other)
 		}
 	}
-	return fmt.Sprintf("%v is released: the Service no longer requests it", addr)
+	return fmt.Sprintf("%v %s", h.Addr, h.Origin.WhyLost())
 }
 
 // condition returns the desired service.ConditionAllocated.
@@ -132,13 +141,7 @@ func condition(e *serviceState) *metav1.Condition {
 	c := &metav1.Condition{Type: service.ConditionAllocated}
 	c.Status, c.Reason = verdict(e)
 	allocated := c.Status == metav1.ConditionTrue
-	held := heldOf(e.leases)
-	if e.nodePool != "" {
-		for i := range held {
-			held[i].Origin = service.OnNode
-		}
-	}
-	c.Message = service.AllocationMessage(allocated, held, e.refusal, e.req.Ignored)
+	c.Message = service.AllocationMessage(allocated, e.addresses, e.refusal, e.req.Ignored)
 	return c
 }
 
@@ -147,7 +150,7 @@ func verdict(e *serviceState) (metav1.ConditionStatus, string) {
 	switch {
 	case e.refusal == nil:
 		return metav1.ConditionTrue, service.ReasonAssigned
-	case len(e.foreign) == 0 && len(e.leases) > 0 && !e.req.AllFamilies && e.lacksFamily():
+	case len(e.foreign) == 0 && !e.impaired && len(e.addresses) > 0 && !e.req.AllFamilies && e.lacksFamily():
 		return metav1.ConditionTrue, service.ReasonPartlyAssigned
 	default:
 		return metav1.ConditionFalse, string(e.refusal.Reason)
@@ -156,20 +159,10 @@ func verdict(e *serviceState) (metav1.ConditionStatus, string) {
 
 // lacksFamily reports whether the Service has no address of a requested family, at all or from one of several pools.
 func (e *serviceState) lacksFamily() bool {
-	if len(e.req.Pools) > 1 && e.refusal.Reason == ipam.FamilyUnavailable {
+	if len(e.req.Pools) > 1 && ipam.LacksFamily(e.refusal.Reason) {
 		return true
 	}
 	return slices.ContainsFunc(e.req.Families, func(f corev1.IPFamily) bool {
-		return !slices.ContainsFunc(e.leases, func(l ipam.Lease) bool { return service.FamilyOf(l.Addr) == f })
+		return !slices.ContainsFunc(e.addresses, func(l service.Held) bool { return service.FamilyOf(l.Addr) == f })
 	})
-}
-
-// spell formats leases as "192.0.2.1 and 2001:db8::1 from pool lan".
-func spell(leases []ipam.Lease) string { return service.FormatAddresses(heldOf(leases)) }
-
-func heldOf(leases []ipam.Lease) (all []service.Held) {
-	for _, l := range leases {
-		all = append(all, service.Held{Addr: l.Addr, Pool: l.Pool, Origin: service.Virtual})
-	}
-	return all
 }

@@ -356,3 +356,27 @@ func TestServiceWaitsUntilItsNamespaceIsKnown(t *testing.T) {
 		w.shows("pay", "192.0.2.0 @bank True:AddressAssigned")
 	})
 }
+
+func TestEditsOfUsersAreNotBlamedOnAnotherController(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.pool("lan", "192.0.2.100")
+		w.start("")
+		w.service("shop")
+		for i := range 4 {
+			w.stillShows("shop", "192.0.2.100 @lan True:AddressAssigned")
+			w.EditService("web", "shop", func(svc *corev1.Service) { svc.Spec.Type = corev1.ServiceTypeClusterIP })
+			w.EditServiceStatus("web", "shop", func(svc *corev1.Service) { svc.Status.LoadBalancer.Ingress = nil }) // as the API server does
+			w.stillShows("shop", "")
+			w.EditPool("lan", func(p *v1beta1.IPAddressPool) {
+				p.Spec.Addresses = append(p.Spec.Addresses, fmt.Sprint("192.0.2.11", i))
+			})
+			w.EditService("web", "shop", func(svc *corev1.Service) { svc.Spec.Type = corev1.ServiceTypeLoadBalancer })
+		}
+		for _, e := range append(w.Events("lan"), w.Events("shop")...) {
+			if e.Type == corev1.EventTypeWarning {
+				t.Errorf("Herald warns: %s", e.Note)
+			}
+		}
+	})
+}

@@ -19,10 +19,14 @@ import (
 // Services holds is replaced. Any other address belongs to another load balancer: then all of them stay, and Herald assigns none,
 // because both would announce the Service. The exception are addresses that ServiceLB left: see abandoned.
 func (b *state) checkForeign(e *serviceState) {
-	had := len(e.foreign) == 0 && len(recorded(e.svc).Addresses) > 0 // only Herald removes this condition
+	had := len(e.foreign) == 0 && len(e.req.Recorded.Addresses) > 0 // only Herald removes this condition
 	e.foreign = nil
 	if e.leaving || b.abandoned(e.svc) {
-		b.setUses(e.svc, nil)
+		var left []string // the Service has its ports there for as long as it shows them
+		for _, h := range e.req.Held.From(service.Foreign) {
+			left = append(left, h.Addr.String())
+		}
+		b.setUses(e.svc, left)
 		return
 	}
 	for _, ingress := range e.svc.Status.LoadBalancer.Ingress {
@@ -30,7 +34,8 @@ func (b *state) checkForeign(e *serviceState) {
 			e.foreign = append(e.foreign, cmp.Or(ingress.Hostname, ingress.IP))
 		}
 	}
-	foreign, served := foreignRequest(e.req), wasServed(e.svc)
+	foreign, served := e.req, e.wasServed()
+	foreign.Held = e.req.Held.From(service.Foreign)
 	replaced := served && len(foreign.Held) > 0 && !slices.ContainsFunc(foreign.Held, func(h service.Held) bool { return len(b.alloc.Holders(h.Addr)) > 0 })
 	var refused []ipam.Unseated
 	if !replaced {
@@ -84,21 +89,16 @@ func (b *state) updateServiceLB(n *corev1.Node) {
 
 // mustFinalize reports whether a Service cannot be deleted because a load balancer that no longer serves it has left a finalizer. A
 // controller that still runs cleans up without the finalizer, too.
-func (b *state) mustFinalize(svc *corev1.Service) bool {
+func (b *state) mustFinalize(e *serviceState) bool {
+	svc := e.svc
 	return svc.DeletionTimestamp != nil && slices.Contains(svc.Finalizers, service.CleanupFinalizer) && service.OfClass(svc, b.class) &&
-		(showsOurs(svc) || b.abandoned(svc))
-}
-
-// foreignRequest returns a request that only holds the addresses that Herald did not assign.
-func foreignRequest(req service.Request) service.Request {
-	req.Held = slices.DeleteFunc(slices.Clone(req.Held), func(h service.Held) bool { return h.Origin != service.Foreign })
-	return req
+		(e.showsOurs() || b.abandoned(svc))
 }
 
 // replaceWithForeign adopts an address that another client wrote in place of Herald's. If the status shows both, Herald's stays.
 func (b *state) replaceWithForeign(e *serviceState, theirs service.Held) {
 	for _, l := range b.alloc.Held(e.key) {
-		if service.FamilyOf(l.Addr) == service.FamilyOf(theirs.Addr) && !shows(e.svc, l.Addr) {
+		if service.FamilyOf(l.Addr) == service.FamilyOf(theirs.Addr) && !e.shows(l.Addr) {
 			b.alloc.ReleaseAddress(e.key, l.Addr)
 		}
 	}
@@ -108,8 +108,8 @@ func (b *state) replaceWithForeign(e *serviceState, theirs service.Held) {
 }
 
 // wasServed reports whether Herald has assigned addresses to a Service, even if another client has replaced them since.
-func wasServed(svc *corev1.Service) bool {
-	return len(recorded(svc).Addresses) > 0 || recorded(svc).Replaced
+func (e *serviceState) wasServed() bool {
+	return len(e.req.Recorded.Addresses) > 0 || e.req.Recorded.Replaced
 }
 
 // servedByOther returns the refusal for a Service whose addresses another client wrote.
@@ -119,7 +119,7 @@ func (b *state) servedByOther(e *serviceState) *service.Refusal {
 	if service.FromServiceLB(e.svc) && len(b.k3sServers) > 0 {
 		remedy = "start each server of k3s with --disable=servicelb"
 	}
-	return service.RefuseServedByOther(e.foreign, writerOf(e.svc), wasServed(e.svc), remedy)
+	return service.RefuseServedByOther(e.foreign, writerOf(e.svc), e.wasServed(), remedy)
 }
 
 // writerOf returns the name of the client that wrote the addresses in a Service's status.

@@ -63,7 +63,7 @@ func (w *world) launch(pause time.Duration, class string) (c *Controller, stop f
 	w.registry = prometheus.NewRegistry()
 	events := kube.NewEvents(client, "controller", log.NewNopLogger(), w.registry)
 	c = New(Options{Client: client, Config: w.source(client, w.registry), Events: events, Logger: log.NewNopLogger(), Registry: w.registry, Class: class, PerService: w.perService, Observe: w.observe})
-	c.pause, c.settles = pause, 300*time.Millisecond
+	c.pause = pause
 	if c.speakers != nil {
 		c.speakers.unsettledDelay = cmp.Or(w.unsettledDelay, time.Hour)
 	}

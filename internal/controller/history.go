@@ -94,6 +94,15 @@ func (f writtenField) succession() time.Duration {
 	return time.Second + 2*repeatPause(f.changes-freeChanges)
 }
 
+// edited records that the spec of an object has changed. That can make the same write necessary again: the API server
+// clears the addresses of a Service that gets another type.
+func (h *history) edited(s queueKey) {
+	for name, field := range h.keys[s].fields {
+		field.times = 0
+		h.keys[s].fields[name] = field
+	}
+}
+
 // note records a write.
 func (h *history) note(s queueKey, uid types.UID, fields map[string]string, now time.Time) {
 	if len(fields) == 0 {

@@ -91,7 +91,7 @@ func (c *twoClasses) drawPools() {
 // step makes one random change.
 func (c *twoClasses) step() {
 	c.now = c.now.Add(time.Second)
-	key := types.NamespacedName{Namespace: "web", Name: rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(c.T, "service")}
+	key := rapid.SampledFrom(historyKeys).Draw(c.T, "service")
 	svc, exists := c.services[key]
 	what := rapid.IntRange(0, 19).Draw(c.T, "what")
 	c.Logf("%d %s", what, key.Name)
@@ -220,16 +220,17 @@ func (c *twoClasses) patched(svc *corev1.Service, patch []byte) *corev1.Service 
 	return after
 }
 
-// rest lets the Heralds finish their work, and checks the result.
-func (c *twoClasses) rest() {
-	keys := []types.NamespacedName{}
-	for _, name := range []string{"a", "b", "c", "d"} {
-		keys = append(keys, types.NamespacedName{Namespace: "web", Name: name})
-	}
+// historyKeys are the Services of the random histories.
+var historyKeys = []types.NamespacedName{
+	{Namespace: "web", Name: "a"}, {Namespace: "web", Name: "b"}, {Namespace: "web", Name: "c"}, {Namespace: "web", Name: "d"},
+}
+
+// finish lets the Heralds finish their work.
+func (c *twoClasses) finish() {
 	for rounds := 0; ; rounds++ {
 		busy := false
 		for _, h := range c.heralds {
-			for _, key := range keys {
+			for _, key := range historyKeys {
 				busy = h.work(c, key) || busy
 			}
 		}
@@ -240,8 +241,13 @@ func (c *twoClasses) rest() {
 			c.Fatalf("writes do not end: %s", c.state())
 		}
 	}
+}
+
+// rest calls finish, and checks the result.
+func (c *twoClasses) rest() {
+	c.finish()
 	holders := map[netip.Addr]types.NamespacedName{}
-	for _, key := range keys {
+	for _, key := range historyKeys {
 		svc := c.services[key]
 		if svc == nil {
 			continue

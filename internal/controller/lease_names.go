@@ -32,12 +32,12 @@ func macOf(cluster, pool string, svc types.NamespacedName, sharingKey string, n 
 
 // nameLeases sets the host names of the leases. A server gives a name to the client that asked last. So if a node or the
 // lease of an older Service has the name, or if it is too long, it ends with a part of the MAC address.
-func (b *state) nameLeases(nodeNames map[string]bool) {
+func (p *leasePart) nameLeases(nodeNames map[string]bool) {
 	templates := map[*lease]string{}
 	var inUse, unused []*lease
-	for _, t := range b.leases {
+	for _, t := range p.tables {
 		for _, l := range t.leases {
-			if templates[l] = t.pool.DHCP.Hostname; l.services != nil {
+			if templates[l] = t.dhcp.Hostname; l.services != nil {
 				inUse = append(inUse, l)
 			} else {
 				unused = append(unused, l)
@@ -50,7 +50,8 @@ func (b *state) nameLeases(nodeNames map[string]bool) {
 	taken := maps.Clone(nodeNames)
 	for _, l := range inUse {
 		key := l.services[0].key
-		l.Hostname = strings.NewReplacer("{name}", key.Name, "{namespace}", key.Namespace).Replace(templates[l])
+		template := cmp.Or(templates[l], l.Hostname) // there is none if the pool no longer has DHCP
+		l.Hostname = strings.NewReplacer("{name}", key.Name, "{namespace}", key.Namespace).Replace(template)
 		if taken[l.Hostname] || len(l.Hostname) > validation.DNS1123LabelMaxLength {
 			l.Hostname = withSuffix(l.Hostname, l.MAC)
 		}

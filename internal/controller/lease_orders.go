@@ -16,31 +16,31 @@ import (
 const orderPatience = 30 * time.Second
 
 // fillOrders assigns the addresses of leases to the Services that wait for them, and reports whether there were any.
-func (b *state) fillOrders(all []*lease) (filled bool) {
+func (p *leasePart) fillOrders(all []*lease) (filled bool) {
 	for _, l := range all {
 		if !l.ordered || l.Address == "" {
 			continue
 		}
-		if b.obstacle(l.addr()) != "" {
+		if p.obstacle(l.addr()) != "" {
 			l.Declined = l.Address
 			continue
 		}
 		e := l.services[0]
-		if r, ok := b.alloc.Supply(e.key, l.addr()); ok {
-			b.applyResult(e, r)
-			b.markChanged(e.key)
+		if r, ok := p.state.alloc.Supply(e.key, l.addr()); ok {
+			p.state.applyResult(e, r)
+			p.state.markChanged(e.key)
 			filled = true
 		}
 	}
 	if filled {
-		b.allocateWaiting() // those that share the addresses
+		p.state.allocateWaiting() // those that share the addresses
 	}
 	return filled
 }
 
 // bypassFailedOrders assigns addresses of other pools to the Services that have waited in vain, so that a pool with
 // DHCP is no worse than none. It reports whether there were any.
-func (b *state) bypassFailedOrders(all []*lease, now time.Time) (bypassed bool) {
+func (p *leasePart) bypassFailedOrders(all []*lease, now time.Time) (bypassed bool) {
 	var overdue []*lease
 	for _, l := range all {
 		// fillOrders has used each report with a usable address.
@@ -55,11 +55,11 @@ func (b *state) bypassFailedOrders(all []*lease, now time.Time) (bypassed bool) 
 	slices.SortFunc(overdue, func(x, y *lease) int { return ipam.Before(&x.services[0].req, &y.services[0].req) })
 	for _, l := range overdue {
 		e := l.services[0]
-		if r, ok := b.alloc.Bypass(e.key); ok {
-			b.applyResult(e, r)
+		if r, ok := p.state.alloc.Bypass(e.key); ok {
+			p.state.applyResult(e, r)
 			e.passed = fmt.Sprintf("there is no usable DHCP lease for MAC address %s", l.MAC)
-			b.markChanged(e.key)
-			b.allocateWaiting() // those that share the address
+			p.state.markChanged(e.key)
+			p.state.allocateWaiting() // those that share the address
 			bypassed = true
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // updateLeased updates service.ConditionLeased of all Services. If a Service waits for another lease than the one that
 // it has, the condition is about the new one.
-func (b *state) updateLeased(all []*lease, now time.Time) {
+func (p *leasePart) updateLeased(all []*lease, now time.Time) {
 	of := map[*serviceState]*lease{}
 	for _, l := range all {
 		for _, e := range l.services {
@@ -23,20 +23,18 @@ func (b *state) updateLeased(all []*lease, now time.Time) {
 			}
 		}
 	}
-	for _, e := range b.services {
-		var next *metav1.Condition
-		if l := of[e]; l != nil {
-			next = b.leasedCondition(l, e.leased, now)
+	p.conditions.update(p.state, func(e *serviceState) *metav1.Condition {
+		if of[e] == nil {
+			return nil
 		}
-		if !sameCondition(next, e.leased) {
-			e.leased = next
-			b.markChanged(e.key)
-		}
-	}
+		return p.leasedCondition(of[e], p.condition(e), now)
+	})
 }
 
+func (p *leasePart) condition(e *serviceState) *metav1.Condition { return p.conditions.get(p.state, e) }
+
 // leasedCondition returns the condition of a Service with a lease. shown is the one that it has, or nil.
-func (b *state) leasedCondition(l *lease, shown *metav1.Condition, now time.Time) *metav1.Condition {
+func (p *leasePart) leasedCondition(l *lease, shown *metav1.Condition, now time.Time) *metav1.Condition {
 	c := &metav1.Condition{Type: service.ConditionLeased, Status: metav1.ConditionFalse}
 	client := fmt.Sprintf("MAC address %s and host name %s", l.MAC, l.Hostname)
 	why := ""
@@ -51,7 +49,7 @@ func (b *state) leasedCondition(l *lease, shown *metav1.Condition, now time.Time
 	case l.Declined != "" && (r.State == v1beta1.LeaseBound || r.State == v1beta1.LeaseOfferDeclined):
 		declined, _ := netip.ParseAddr(l.Declined) // applyReport has removed an invalid one
 		c.Reason = string(v1beta1.LeaseOfferDeclined)
-		why = fmt.Sprintf("the DHCP server offers %v, but %s", declined, b.obstacle(declined))
+		why = fmt.Sprintf("the DHCP server offers %v, but %s", declined, p.obstacle(declined))
 	case r.State != "" && r.State != v1beta1.LeaseBound:
 		c.Reason, why = string(r.State), fmt.Sprintf("node %s reports that %s", r.Node, r.Message)
 	case l.abandoned(now):

@@ -13,6 +13,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/reports"
+	"heraldlb.io/herald/internal/service"
 )
 
 // This file fills ipam's orders for pools with DHCP. The controller lists a lease for each order in the status of the
@@ -32,10 +33,29 @@ const (
 	reportPatience = 45 * time.Second
 )
 
-// leaseTable contains the leases of a pool.
+// Reasons of events.
+const (
+	eventLeaseChanged = "LeaseChanged"
+	eventLeased       = "Leased"
+	eventNotLeased    = "NotLeased"
+)
+
+// leasePart keeps the leases of all pools, and derives service.ConditionLeased from them.
+type leasePart struct {
+	basePart
+	tables     map[string]*leaseTable // by pool
+	conditions conditionSet
+}
+
+func newLeasePart(base basePart) *leasePart {
+	return &leasePart{basePart: base, conditions: conditionSet{kind: service.ConditionLeased}}
+}
+
+// leaseTable contains the leases of a pool. Each lasts while a Service holds its address, whatever the pool says now.
 type leaseTable struct {
 	uid    types.UID // of the pool
-	pool   config.Pool
+	pool   string
+	dhcp   *config.DHCP
 	leases map[string]*lease // by MAC address
 }
 
@@ -68,97 +88,74 @@ type leaseFacts struct {
 	now       time.Time
 }
 
-// updateLeases lists a lease for each order and each address from DHCP, and applies the speakers' reports.
-func (c *Controller) updateLeases() {
-	if c.speakers == nil || !c.assigning || c.observe || !c.speakers.synced() {
+// update lists a lease for each order and each address from DHCP, and applies the speakers' reports.
+func (p *leasePart) update(f *facts) time.Duration {
+	if !f.acting {
+		return 0
+	}
+	p.updateTables(f.pools, f.objects)
+	nodeNames := map[string]bool{}
+	for _, n := range f.nodes {
+		nodeNames[firstLabel(n.Name)] = true
+	}
+	return p.updateLeases(leaseFacts{f.cluster, nodeNames, f.speakers.Leases(), f.now})
+}
+
+// addStatus lists the leases of a pool. One without a table keeps those that it shows, so that speakers renew them.
+func (p *leasePart) addStatus(pool *v1beta1.IPAddressPool, s *v1beta1.IPAddressPoolStatus) {
+	t := p.tables[pool.Name]
+	if t == nil {
+		s.Leases = pool.Status.Leases
 		return
 	}
-	c.state.updateLeaseTables(c.config.pools, c.config.objects)
-	facts := leaseFacts{now: time.Now()}
-	if len(c.state.leases) > 0 {
-		facts = c.leaseFacts()
-	}
-	if again := c.state.updateLeases(facts); again > 0 {
-		c.queue.AddAfter(reviewKey, again)
+	for _, l := range t.sorted() {
+		s.Leases = append(s.Leases, l.PoolLease)
 	}
 }
 
-func (c *Controller) leaseFacts() leaseFacts {
-	f := leaseFacts{nodeNames: map[string]bool{}, now: time.Now()}
-	if ns, exists, _ := c.namespaces.GetStore().GetByKey(metav1.NamespaceSystem); exists {
-		f.cluster = string(ns.(metav1.Object).GetUID())
-	}
-	for _, name := range c.nodes.GetStore().ListKeys() {
-		f.nodeNames[firstLabel(name)] = true
-	}
-	if c.speakers.states == nil {
-		c.speakers.setStates(c.speakers.evaluate().States)
-	}
-	f.reports = reports.LeasesOf(c.speakers.all(), c.speakers.states)
-	return f
-}
-
-// leaseStatus returns the leases for the status of a pool. A pool with DHCP that is not in force keeps those that it
-// shows, so that speakers go on to renew them.
-func (c *Controller) leaseStatus(o configObject) (out []v1beta1.PoolLease) {
-	pool, isPool := o.Object.(*v1beta1.IPAddressPool)
-	if !isPool {
-		return nil
-	}
-	if t := c.state.leases[pool.Name]; t != nil {
-		for _, l := range t.sorted() {
-			out = append(out, l.PoolLease)
-		}
-	} else if pool.Spec.DHCP != nil {
-		out = o.shown.Leases
-	}
-	return out
-}
-
-// updateLeaseTables keeps a table for each pool with DHCP. A new one starts with the leases in the pool's status.
-func (b *state) updateLeaseTables(pools []config.Pool, objects map[queueKey]configObject) {
-	before := b.leases
-	b.leases = map[string]*leaseTable{}
-	for _, p := range pools {
-		if p.DHCP == nil {
-			continue
-		}
-		o, t := objects[configKey(config.KindIPAddressPool, p.Name)], before[p.Name]
+// updateTables keeps a table for each pool that has DHCP or leases. A new one starts with those in the pool's status.
+func (p *leasePart) updateTables(pools []config.Pool, objects map[queueKey]configObject) {
+	before := p.tables
+	p.tables = map[string]*leaseTable{}
+	for _, pool := range pools {
+		o, t := objects[configKey(config.KindIPAddressPool, pool.Name)], before[pool.Name]
 		if t == nil || t.uid != o.GetUID() {
-			t = &leaseTable{uid: o.GetUID(), leases: map[string]*lease{}}
+			if pool.DHCP == nil && len(o.shown.Leases) == 0 {
+				continue
+			}
+			t = &leaseTable{uid: o.GetUID(), pool: pool.Name, leases: map[string]*lease{}}
 			for _, l := range o.shown.Leases {
 				t.leases[l.MAC] = &lease{PoolLease: l}
 			}
 		}
-		t.pool, b.leases[p.Name] = p, t
+		t.dhcp = cmp.Or(pool.DHCP, &config.DHCP{MaxLeases: v1beta1.MaxLeases})
+		p.tables[pool.Name] = t
 	}
 }
 
 // updateLeases updates all leases and the condition service.ConditionLeased. It returns after which time to call it
 // again although nothing happens; 0 for never.
-func (b *state) updateLeases(f leaseFacts) (again time.Duration) {
-	b.matchLeases(f.cluster)
-	all := b.sortedLeases()
+func (p *leasePart) updateLeases(f leaseFacts) (again time.Duration) {
+	p.matchLeases(f.cluster)
+	all := p.sortedLeases()
 	for _, l := range all {
-		b.applyReport(l, f)
+		p.applyReport(l, f)
 	}
-	if b.fillOrders(all) {
-		b.matchLeases(f.cluster)
+	if p.fillOrders(all) {
+		p.matchLeases(f.cluster)
 	}
-	if b.bypassFailedOrders(all, f.now) {
-		b.matchLeases(f.cluster)
+	if p.bypassFailedOrders(all, f.now) {
+		p.matchLeases(f.cluster)
 	}
-	for _, t := range b.leases {
+	for _, t := range p.tables {
 		t.retire(f.now)
 	}
-	all = b.sortedLeases()
-	b.nameLeases(f.nodeNames)
-	b.updateLeased(all, f.now)
+	all = p.sortedLeases()
+	p.nameLeases(f.nodeNames)
+	p.updateLeased(all, f.now)
 	for _, l := range all {
 		for _, at := range l.deadlines() {
-			if left := at.Sub(f.now); left > 0 && (again == 0 || left < again) {
-				again = left
-			}
+			again = sooner(again, at.Sub(f.now))
 		}
 	}
 	return again
@@ -168,27 +165,28 @@ func (t *leaseTable) sorted() []*lease {
 	return slices.SortedFunc(maps.Values(t.leases), func(x, y *lease) int { return cmp.Compare(x.MAC, y.MAC) })
 }
 
-func (b *state) sortedLeases() (all []*lease) {
-	for _, name := range slices.Sorted(maps.Keys(b.leases)) {
-		all = append(all, b.leases[name].sorted()...)
+func (p *leasePart) sortedLeases() (all []*lease) {
+	for _, name := range slices.Sorted(maps.Keys(p.tables)) {
+		all = append(all, p.tables[name].sorted()...)
 	}
 	return all
 }
 
-// leaseWith returns the lease that has an address, or nil.
-func (b *state) leaseWith(addr netip.Addr) *lease {
-	for _, t := range b.leases {
-		if l := t.withAddress(addr); l != nil {
-			return l
+// replaces declines the lease of an address. Its Services move when the DHCP server grants another one.
+func (p *leasePart) replaces(addr netip.Addr) bool {
+	for _, t := range p.tables {
+		if l := t.withAddress(addr); l != nil && l.services != nil {
+			l.Declined = addr.String()
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
 // withAddress returns the lease that has an address, or nil. If a server has granted it twice, it prefers one in use.
 func (t *leaseTable) withAddress(addr netip.Addr) (found *lease) {
 	for _, l := range t.leases {
-		if l.addr() == addr && (found == nil || found.UnusedSince != nil) {
+		if l.addr() == addr && (found == nil || found.services == nil && (l.services != nil || found.UnusedSince != nil)) {
 			found = l
 		}
 	}
@@ -197,45 +195,46 @@ func (t *leaseTable) withAddress(addr netip.Addr) (found *lease) {
 
 // matchLeases finds the lease of each address and each order, and adds those that are missing. cluster is the UID of
 // kube-system.
-func (b *state) matchLeases(cluster string) {
-	for _, l := range b.sortedLeases() {
-		l.services, l.ordered = nil, false
-	}
-	supplied := b.alloc.Supplied()
-	for _, s := range supplied { // first, so that no other Service gets these leases
-		if l := b.leases[s.Pool].withAddress(s.Addr); l != nil {
-			l.services = b.oldestFirst(s.Services)
+func (p *leasePart) matchLeases(cluster string) {
+	for _, t := range p.tables { // first, so that no other Service gets these leases
+		for _, l := range t.leases {
+			l.services, l.ordered = nil, false
+		}
+		for _, l := range t.leases {
+			if keys := p.state.alloc.Confirm(l.addr(), t.pool); len(keys) > 0 {
+				t.withAddress(l.addr()).services = p.oldestFirst(keys)
+			}
 		}
 	}
-	for _, s := range supplied {
-		if t := b.leases[s.Pool]; t.withAddress(s.Addr) == nil { // the pool's status is lost or late
-			t.leaseFor(b.oldestFirst(s.Services), cluster).Address = s.Addr.String()
+	for _, s := range p.state.alloc.Supplied() {
+		if t := p.tables[s.Pool]; t.withAddress(s.Addr) == nil { // the pool's status is lost or late
+			t.leaseFor(p.oldestFirst(p.state.alloc.Confirm(s.Addr, s.Pool)), cluster).Address = s.Addr.String()
 		}
 	}
-	for _, o := range b.alloc.Orders() {
-		b.leases[o.Pool].leaseFor(b.statesOf(o.Services), cluster).ordered = true
+	for _, o := range p.state.alloc.Orders() {
+		p.tables[o.Pool].leaseFor(p.statesOf(o.Services), cluster).ordered = true
 	}
 }
 
-func (b *state) statesOf(keys []types.NamespacedName) (all []*serviceState) {
+func (p *leasePart) statesOf(keys []types.NamespacedName) (all []*serviceState) {
 	for _, key := range keys {
-		all = append(all, b.services[key])
+		all = append(all, p.state.services[key])
 	}
 	return all
 }
 
-func (b *state) oldestFirst(keys []types.NamespacedName) []*serviceState {
-	all := b.statesOf(keys)
+func (p *leasePart) oldestFirst(keys []types.NamespacedName) []*serviceState {
+	all := p.statesOf(keys)
 	slices.SortFunc(all, func(x, y *serviceState) int { return older(x.svc, y.svc) })
 	return all
 }
 
 // leaseFor gives Services the lease that they had before, or else a new one.
 func (t *leaseTable) leaseFor(services []*serviceState, cluster string) *lease {
-	cluster, req := cmp.Or(t.pool.DHCP.ClusterName, cluster), &services[0].req
-	l := t.leases[macOf(cluster, t.pool.Name, req.Key, "", 0)] // the Service may have had no sharing key then
+	cluster, req := cmp.Or(t.dhcp.ClusterName, cluster), &services[0].req
+	l := t.leases[macOf(cluster, t.pool, req.Key, "", 0)] // the Service may have had no sharing key then
 	for n := 0; l == nil || l.services != nil; n++ {
-		mac := macOf(cluster, t.pool.Name, req.Key, req.Sharing.Key, n)
+		mac := macOf(cluster, t.pool, req.Key, req.Sharing.Key, n)
 		if t.leases[mac] == nil {
 			t.leases[mac] = &lease{PoolLease: v1beta1.PoolLease{MAC: mac}}
 		}
@@ -250,8 +249,8 @@ func (t *leaseTable) leaseFor(services []*serviceState, cluster string) *lease {
 
 // applyReport reads what speakers report about a lease. If the server has granted another address, the lease takes it,
 // and its Services move.
-func (b *state) applyReport(l *lease, f leaseFacts) {
-	if declined, err := netip.ParseAddr(l.Declined); err != nil || b.obstacle(declined) == "" {
+func (p *leasePart) applyReport(l *lease, f leaseFacts) {
+	if declined, err := netip.ParseAddr(l.Declined); err != nil || p.obstacle(declined) == "" {
 		l.Declined = ""
 	}
 	report, exists := f.reports.About(l.MAC, l.Address)
@@ -272,31 +271,31 @@ func (b *state) applyReport(l *lease, f leaseFacts) {
 		l.report = reports.Lease{}
 	case granted == l.addr():
 		l.Expires = nil
-	case b.obstacle(granted) != "":
+	case p.obstacle(granted) != "":
 		l.Declined = granted.String()
 	default:
 		if !l.ordered && l.services != nil {
-			b.moveServices(l.addr(), granted)
+			p.moveServices(l.addr(), granted)
 		}
 		l.Address, l.Declined, l.Expires = granted.String(), "", nil
 	}
 }
 
 // obstacle returns why an address from a DHCP server cannot be assigned, as a clause, or an empty text.
-func (b *state) obstacle(addr netip.Addr) string {
-	for subnet := range b.networks {
+func (p *leasePart) obstacle(addr netip.Addr) string {
+	for subnet := range p.state.networks {
 		if subnet.Contains(addr) {
-			return b.alloc.Obstacle(addr)
+			return p.state.alloc.Obstacle(addr)
 		}
 	}
 	return "it is in no subnet of the nodes"
 }
 
-func (b *state) moveServices(from, to netip.Addr) {
-	for _, e := range b.statesOf(b.alloc.Replace(from, to)) {
+func (p *leasePart) moveServices(from, to netip.Addr) {
+	for _, e := range p.statesOf(p.state.alloc.Replace(from, to)) {
 		e.note(eventLeaseChanged, "%v is replaced by %v, which the DHCP server has granted instead: to keep an "+
 			"address, reserve it in the server", from, to)
-		b.allocate(e)
+		p.state.allocate(e)
 	}
 }
 
@@ -319,7 +318,7 @@ func (t *leaseTable) retire(now time.Time) {
 		}
 	}
 	slices.SortStableFunc(unused, func(x, y *lease) int { return x.UnusedSince.Compare(y.UnusedSince.Time) })
-	excess := len(t.leases) - released - t.pool.DHCP.MaxLeases
+	excess := len(t.leases) - released - t.dhcp.MaxLeases
 	for i, l := range unused {
 		if i < excess || !now.Before(l.keptUntil()) {
 			l.ReleasedAt = stamp

@@ -24,6 +24,7 @@ import (
 // leasing is a state with the pool lan, which has DHCP, and with time and reports that a test drives.
 type leasing struct {
 	*state
+	part  *leasePart
 	t     *testing.T
 	facts leaseFacts
 }
@@ -32,11 +33,12 @@ func newLeasing(t *testing.T, dhcp config.DHCP, others ...config.Pool) *leasing 
 	l := &leasing{state: newState(""), t: t, facts: leaseFacts{
 		cluster: "uid", nodeNames: map[string]bool{"n1": true}, reports: reports.Leases{}, now: time.Unix(1000, 0),
 	}}
+	l.part = partOf[*leasePart](l.state)
 	pools := append(others, config.Pool{Name: "lan", Addresses: &netipx.IPSet{}, AutoAssign: true, DHCP: &dhcp})
 	l.updatePools(pools)
 	l.updateSubnets([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")})
 	object := known(&v1beta1.IPAddressPool{})
-	l.updateLeaseTables(pools, map[queueKey]configObject{configKey(config.KindIPAddressPool, "lan"): object})
+	l.part.updateTables(pools, map[queueKey]configObject{configKey(config.KindIPAddressPool, "lan"): object})
 	return l
 }
 
@@ -45,7 +47,7 @@ var usualDHCP = config.DHCP{MaxLeases: 20, Hostname: "{name}-{namespace}"}
 // after lets time pass. It returns the time after which the state wants another update.
 func (l *leasing) after(d time.Duration) time.Duration {
 	l.facts.now = l.facts.now.Add(d)
-	return l.updateLeases(l.facts)
+	return l.part.updateLeases(l.facts)
 }
 
 func (l *leasing) add(svc *corev1.Service) *corev1.Service {
@@ -62,7 +64,7 @@ func (l *leasing) remove(svc *corev1.Service) {
 // of returns the lease of a Service.
 func (l *leasing) of(svc *corev1.Service) *lease {
 	l.t.Helper()
-	for _, one := range l.sortedLeases() {
+	for _, one := range l.part.sortedLeases() {
 		if slices.Contains(one.services, l.services[keyOf(svc)]) {
 			return one
 		}
@@ -87,7 +89,7 @@ func (l *leasing) grant(svc *corev1.Service, address string) {
 func (l *leasing) says(when string, svc *corev1.Service, address, part string) {
 	l.t.Helper()
 	wantAddress(l.t, l.state, when, svc, address)
-	c := l.services[keyOf(svc)].leased
+	c := l.part.condition(l.services[keyOf(svc)])
 	if c == nil || !strings.Contains(fmt.Sprint(c.Status, " ", c.Reason, " ", c.Message), part) {
 		l.t.Errorf("%s, the condition of %s is %v, want %q", when, svc.Name, c, part)
 	}
@@ -140,8 +142,8 @@ func TestServicesThatShareAnAddressShareALease(t *testing.T) {
 	l := newLeasing(t, usualDHCP)
 	a, b := l.add(sharing(balanced("a", 0), 1)), l.add(sharing(balanced("b", 1), 2))
 	clashes := l.add(sharing(balanced("c", 2), 1))
-	if l.of(a) != l.of(b) || l.of(a) == l.of(clashes) || len(l.sortedLeases()) != 2 {
-		t.Fatalf("the leases are %v", l.leases["lan"].leases)
+	if l.of(a) != l.of(b) || l.of(a) == l.of(clashes) || len(l.part.sortedLeases()) != 2 {
+		t.Fatalf("the leases are %v", l.part.tables["lan"].leases)
 	}
 	l.grant(a, "192.0.2.50")
 	l.says("after the grant", b, "192.0.2.50", "host name a-default")
@@ -186,8 +188,8 @@ func TestServiceGetsAListedAddressIfItsRequestForALeaseFails(t *testing.T) {
 			l.says("for a while", web, "", "False")
 			l.after(l.after(0))
 			wantAddress(t, l.state, "after that", web, "192.0.2.100")
-			if e := l.services[keyOf(web)]; e.leased != nil || !strings.Contains(e.passed, request.MAC) {
-				t.Errorf("its condition is %v, and the event says %q", e.leased, e.passed)
+			if e := l.services[keyOf(web)]; l.part.condition(e) != nil || !strings.Contains(e.passed, request.MAC) {
+				t.Errorf("its condition is %v, and the event says %q", l.part.condition(e), e.passed)
 			}
 			if l.after(releaseTime); request.ReleasedAt == nil {
 				t.Error("speakers still ask for its lease")
@@ -226,15 +228,15 @@ func TestUnusedLeasesAreKeptAndThenReleased(t *testing.T) {
 	if l.after(keepUnused); first.ReleasedAt == nil {
 		t.Error("the lease is not released")
 	}
-	if l.after(releaseTime); len(l.sortedLeases()) > 0 {
+	if l.after(releaseTime); len(l.part.sortedLeases()) > 0 {
 		t.Error("the lease is not removed")
 	}
 	for i := range 1000 { // so many leases would empty the server's range
 		l.remove(l.add(balanced(fmt.Sprint("s", i), 0)))
 	}
-	kept := slices.DeleteFunc(l.sortedLeases(), func(one *lease) bool { return one.ReleasedAt != nil })
-	if len(kept) != 2 || len(l.sortedLeases()) > 3+v1beta1.MaxLeases {
-		t.Errorf("%d of %d leases are not released", len(kept), len(l.sortedLeases()))
+	kept := slices.DeleteFunc(l.part.sortedLeases(), func(one *lease) bool { return one.ReleasedAt != nil })
+	if len(kept) != 2 || len(l.part.sortedLeases()) > 3+v1beta1.MaxLeases {
+		t.Errorf("%d of %d leases are not released", len(kept), len(l.part.sortedLeases()))
 	}
 }
 

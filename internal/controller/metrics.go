@@ -24,6 +24,7 @@ type metrics struct {
 	queue       queueMetrics
 
 	services, reachability, addresses, inUse, outside, objects *prometheus.Desc
+	ofNodes, ports                                             *prometheus.Desc
 	perService                                                 *serviceMetrics // nil without --metrics-per-service
 }
 
@@ -59,6 +60,10 @@ func newMetrics(c *Controller, reg prometheus.Registerer, perService bool) *metr
 			[]string{"pool", "family"}, nil),
 		outside: prometheus.NewDesc("herald_pool_addresses_outside", "Addresses that Services keep although they were removed from their pool.",
 			[]string{"pool", "family"}, nil),
+		ofNodes: prometheus.NewDesc("herald_pool_node_addresses", "Addresses of nodes that a pool has. Services do not use them up.",
+			[]string{"pool", "family"}, nil),
+		ports: prometheus.NewDesc("herald_pool_ports_in_use", "Ports that are in use on these addresses, whoever assigned them.",
+			[]string{"pool"}, nil),
 		objects: prometheus.NewDesc("herald_config_objects", "Configuration objects by kind and by state of their newest version: accepted or refused.",
 			[]string{"kind", "state"}, nil),
 	}
@@ -116,7 +121,7 @@ func (m *metrics) countEvent(t event) {
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.services, m.reachability, m.addresses, m.inUse, m.outside, m.objects} {
+	for _, d := range []*prometheus.Desc{m.services, m.reachability, m.addresses, m.inUse, m.outside, m.ofNodes, m.ports, m.objects} {
 		ch <- d
 	}
 	if m.perService != nil {
@@ -128,11 +133,17 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.controller.mu.Lock()
 	counts := m.controller.state.alloc.Counts()
+	ports := map[string]int{}
+	for _, c := range counts {
+		if c.OnlyPorts {
+			ports[c.Pool] = len(m.controller.state.alloc.PortsInUse(c.Pool))
+		}
+	}
 	states := map[string]int{"assigned": 0, "partly_assigned": 0, "waiting": 0, "served_by_other": 0, "leaving": 0}
 	reached := map[string]int{"reached": 0, "unreached": 0, "unknown": 0}
 	for _, e := range m.controller.state.services {
 		states[stateOf(e)]++
-		if len(e.leases) > 0 {
+		if len(e.addresses) > 0 {
 			reached[reachabilityOf(e)]++
 		}
 	}
@@ -154,9 +165,16 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	for _, c := range counts {
 		total, _ := new(big.Float).SetInt(c.Total).Float64()
+		if c.OnlyPorts { // alerts would take the pool for exhausted
+			gauge(m.ofNodes, total, c.Pool, string(c.Family))
+			continue
+		}
 		gauge(m.addresses, total-float64(c.Reserved), c.Pool, string(c.Family))
 		gauge(m.inUse, float64(c.Assigned), c.Pool, string(c.Family))
 		gauge(m.outside, float64(c.Outside), c.Pool, string(c.Family))
+	}
+	for pool, n := range ports {
+		gauge(m.ports, float64(n), pool)
 	}
 	for o, n := range objects {
 		gauge(m.objects, float64(n), o.kind, o.state)

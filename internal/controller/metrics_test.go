@@ -16,8 +16,8 @@ import (
 
 	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
-	"heraldlb.io/herald/internal/ipam"
 	registry "heraldlb.io/herald/internal/metrics"
+	"heraldlb.io/herald/internal/service"
 )
 
 // scrape returns the metrics as Prometheus reads them.
@@ -153,8 +153,8 @@ func (f fixed) Collect(ch chan<- prometheus.Metric) { f.m.collect(ch, f.services
 func TestServiceSeriesAreLimited(t *testing.T) {
 	f := fixed{m: newServiceMetrics()}
 	for i := range registry.MaxServiceSeries {
-		lease := ipam.Lease{Addr: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), Pool: "lan"}
-		f.services = append(f.services, serviceState{key: types.NamespacedName{Namespace: "web", Name: fmt.Sprint(i)}, leases: []ipam.Lease{lease}})
+		lease := service.Held{Addr: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), Pool: "lan"}
+		f.services = append(f.services, serviceState{key: types.NamespacedName{Namespace: "web", Name: fmt.Sprint(i)}, addresses: service.Addresses{lease}})
 	}
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(f)

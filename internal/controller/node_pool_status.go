@@ -2,86 +2,77 @@ package controller
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
-	"strconv"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/config"
-	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/service"
-	"heraldlb.io/herald/internal/text"
 )
 
 // This file computes the status of pools with addresses of nodes, and of their Services.
 
-// setNodePoolStatus sets the counts and the condition Available in the status of such a pool.
-func (b *state) setNodePoolStatus(pool *config.Pool, status *v1beta1.IPAddressPoolStatus) {
-	status.IPv4 = b.nodeCounts(pool, corev1.IPv4Protocol)
-	status.IPv6 = b.nodeCounts(pool, corev1.IPv6Protocol)
-	c := metav1.Condition{Type: conditionAvailable, Status: metav1.ConditionFalse}
-	switch unsafe := b.nodePools.whyUnsafe(); {
-	case pool.Drain:
-		c.Reason, c.Message = string(ipam.PoolDraining), poolDraining
-	case unsafe != nil:
-		c.Reason, c.Message = string(unsafe.Reason), text.Sentence(unsafe.Message)
-	case status.IPv4 == nil && status.IPv6 == nil:
-		c.Reason, c.Message = string(ipam.NoNodes), "The pool selects no node that has an address: check its spec.nodes"
-	default:
-		c.Status, c.Reason = metav1.ConditionTrue, reasonAddressesAvailable
-		c.Message = "Services can use the addresses of nodes"
-	}
-	*meta.FindStatusCondition(status.Conditions, conditionAvailable) = c
+// addStatus lists the ports in use, which admission policies read.
+func (p *nodePart) addStatus(pool *v1beta1.IPAddressPool, s *v1beta1.IPAddressPoolStatus) {
+	all := p.state.alloc.PortsInUse(pool.Name)
+	s.PortsInUse = all[:min(len(all), v1beta1.MaxPortsInUse)]
 }
 
-// nodeCounts counts the addresses of a family, or returns nil if the pool has none. Assigned addresses stay available,
-// for other ports.
-func (b *state) nodeCounts(pool *config.Pool, f corev1.IPFamily) *v1beta1.AddressCounts {
-	all := distinct(slices.Collect(maps.Values(b.nodePools.selected(pool.Nodes, f))))
-	if len(all) == 0 {
+// condition returns service.ConditionAnnounced. If the Service also has addresses that speakers announce, the condition
+// is about those, unless only the addresses of nodes have a problem.
+func (p *nodePart) condition(e *serviceState) *metav1.Condition {
+	listed := e.addresses.From(service.OnNode)
+	if len(listed) == 0 {
 		return nil
 	}
-	assigned := map[netip.Addr]bool{}
-	for key := range b.nodePools.services {
-		for _, l := range b.services[key].leases {
-			if l.Pool == pool.Name && service.FamilyOf(l.Addr) == f {
-				assigned[l.Addr] = true
-			}
-		}
+	c := p.announced(e, listed)
+	if c != nil && len(listed) < len(e.addresses) && c.Reason != v1beta1.ReasonNoEligibleNode {
+		return nil
 	}
-	total := strconv.Itoa(len(all))
-	return &v1beta1.AddressCounts{Total: total, Available: total, Assigned: int64(len(assigned))}
+	return c
 }
 
-// announced returns service.ConditionAnnounced of a Service that has addresses of nodes. Their kernels announce them,
-// so it is True if they can pass traffic on to a pod. While that is unknown, the condition stays as it is.
-func (p *nodePools) announced(e *serviceState, pool *config.Pool) *metav1.Condition {
-	served, known := p.withEndpoints(e)
-	if !known || pool.Nodes == nil {
-		return e.announced
+// announced returns that condition for addresses of nodes. Their kernels announce them, so it is True if they can pass
+// traffic on to a pod. While that is unknown, the condition stays as it is.
+func (p *nodePart) announced(e *serviceState, listed service.Addresses) *metav1.Condition {
+	served, known := p.state.withEndpoints(e)
+	if !known {
+		return service.Announced(e.svc)
 	}
-	listed := addrsOf(e.leases)
-	for _, f := range e.req.Families {
-		for name, addr := range p.selected(pool.Nodes, f) {
-			if slices.Contains(listed, addr) && served.Of(addr).ServedBy(name) {
-				return &metav1.Condition{
-					Type: service.ConditionAnnounced, Status: metav1.ConditionTrue, Reason: service.ReasonAnnounced,
-					Message: "The nodes announce their own addresses",
-				}
+	for name, n := range p.nodes {
+		serves := func(h service.Held) bool { return n.has(h.Addr) && served.Of(h.Addr).ServedBy(name) }
+		if slices.ContainsFunc(listed, serves) {
+			return &metav1.Condition{
+				Type: service.ConditionAnnounced, Status: metav1.ConditionTrue, Reason: service.ReasonAnnounced,
+				Message: "The nodes announce their own addresses",
 			}
 		}
 	}
 	c := &metav1.Condition{Type: service.ConditionAnnounced, Status: metav1.ConditionFalse}
 	c.Reason, c.Message = v1beta1.ReasonNoEndpoints, "The Service has no ready endpoint"
-	if served.Of(listed[0]).HasEndpoint() {
+	if served.Of(listed[0].Addr).HasEndpoint() {
 		c.Reason = v1beta1.ReasonNoEligibleNode
 		c.Message = fmt.Sprintf("No working node of pool %s has an endpoint, and externalTrafficPolicy is Local: "+
-			"run a pod on one of them, or use the policy Cluster", pool.Name)
+			"run a pod on one of them, or use the policy Cluster", listed[0].Pool)
 	}
 	return c
+}
+
+// ServedOnNodes returns the Services that would answer at each address of a node, sorted.
+func (s Survey) ServedOnNodes() map[netip.Addr][]string {
+	out := map[netip.Addr][]string{}
+	for key, e := range s.state.services {
+		listed := e.addresses.From(service.OnNode)
+		if len(listed) == 0 || partOf[*nodePart](s.state).announced(e, listed).Status == metav1.ConditionFalse {
+			continue
+		}
+		for _, h := range listed {
+			out[h.Addr] = append(out[h.Addr], key.String())
+		}
+	}
+	for _, services := range out {
+		slices.Sort(services)
+	}
+	return out
 }

@@ -2,10 +2,15 @@ package controller
 
 import (
 	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
@@ -13,138 +18,126 @@ import (
 	"heraldlb.io/herald/internal/service"
 )
 
-// This file lets Services use the addresses of nodes: see v1beta1.PoolNodes.
-
-// nodePools is what pools with addresses of nodes need to know.
-type nodePools struct {
+// nodePart provides the facts for pools whose Services use the addresses of nodes: see v1beta1.PoolNodes. It implements
+// ipam.Nodes. The allocator decides who gets which port.
+type nodePart struct {
+	basePart
 	nodes    map[string]poolNode
 	reported nodeReports
-	// endpoints returns those of a Service. It is nil until they have been read.
-	endpoints func(types.NamespacedName) []cluster.Endpoints
-	ports     ipam.Ports
-	// services use such a pool, or want to.
-	services map[types.NamespacedName]bool
-	// changed means that nodes have changed or ports were released, so that these Services may get other addresses.
-	changed bool
+	// apiServers are the addresses of nodes at which an API server is or was, by port. A server removes its endpoint
+	// while it restarts, and a Service that got the port meanwhile would lock everybody out.
+	apiServers map[uint16][]netip.Addr
 }
 
-func newNodePools() nodePools {
-	return nodePools{nodes: map[string]poolNode{}, ports: ipam.Ports{}, services: map[types.NamespacedName]bool{}}
+// nodeReports is what speakers report about nodes.
+type nodeReports struct {
+	states map[string]reports.State
+	hosts  map[string]reports.Host
+	dead   []string // nodes that no speaker reaches, sorted
+	ipvs   []string // nodes whose service proxy uses IPVS, sorted
+	proven bool     // a running speaker knows its service proxy
 }
 
-// use gives a Service the addresses of a pool and its ports there, and reports whether it could. The refusal says why
-// not, or why a family is missing.
-func (p *nodePools) use(e *serviceState, pool *config.Pool) (ok bool, refusal *service.Refusal) {
-	p.services[e.key] = true
-	ports := service.Ports(e.svc)
-	p.changed = p.ports.Release(e.key, ports) || p.changed
-	isNew := e.nodePool == ""
-	if unsafe := p.whyUnsafe(); unsafe != nil && isNew { // the report of one node must not take all Services down
-		return false, unsafe
-	}
-	leases := e.leases // these stay while the pool is rejected
-	if pool.Nodes != nil {
-		leases, refusal = p.leasesFor(e, pool)
-	}
-	if len(leases) == 0 {
-		return false, refusal
-	}
-	if refusal := p.ports.Claim(e.key, ports, pool); refusal != nil {
-		return false, refusal
-	}
-	if isNew {
-		e.reported, e.fresh, e.passed = reported{}, nil, ""
-	}
-	e.nodePool, e.leases = pool.Name, leases
-	e.announced = p.announced(e, pool)
-	return true, refusal
+func newNodePart(base basePart) *nodePart {
+	p := &nodePart{basePart: base, nodes: map[string]poolNode{}, apiServers: map[uint16][]netip.Addr{}}
+	base.state.alloc.SetNodes(p)
+	return p
 }
 
-// whyUnsafe returns why the addresses of nodes in a Service would harm the cluster, or nil.
-func (p *nodePools) whyUnsafe() *service.Refusal {
-	if len(p.reported.ipvs) == 0 {
-		return nil
-	}
-	const format = "the service proxy of %s uses IPVS, which would take the addresses of other nodes for its own and " +
-		"cut the node off from them: use another mode of kube-proxy and delete the interface kube-ipvs0, or use another pool"
-	return &service.Refusal{Reason: ipam.ProxyUsesIPVS, Message: fmt.Sprintf(format, reports.Nodes(p.reported.ipvs))}
+func (*nodePart) needsEndpoints(r config.Resources) bool {
+	return slices.ContainsFunc(r.Pools, func(p *v1beta1.IPAddressPool) bool { return p.Spec.Nodes != nil })
 }
 
-// leasesFor returns the addresses of a pool for a Service, and a refusal if a family is missing.
-func (p *nodePools) leasesFor(e *serviceState, pool *config.Pool) (leases []ipam.Lease, refusal *service.Refusal) {
-	for _, f := range e.req.Families {
-		addrs := p.addresses(e, pool.Nodes, f)
-		for _, addr := range addrs {
-			leases = append(leases, ipam.Lease{Addr: addr, Pool: pool.Name})
-		}
-		if len(addrs) == 0 && refusal == nil {
-			const format = "no node that pool %s selects has an %s address: " +
-				"check its spec.nodes, and the addresses in the status of the Nodes"
-			refusal = &service.Refusal{Reason: ipam.NoNodes, Message: fmt.Sprintf(format, pool.Name, f)}
-		}
-	}
-	// A Service does not lose the family that it has because it requires another one.
-	if refusal != nil && e.req.AllFamilies && e.nodePool != pool.Name {
-		return nil, refusal
-	}
-	return leases, refusal
-}
-
-// leave releases the ports of a Service that no longer wants addresses of nodes.
-func (p *nodePools) leave(e *serviceState) {
-	if e.nodePool = ""; p.services[e.key] {
-		delete(p.services, e.key)
-		p.changed = p.ports.Release(e.key, nil) || p.changed
-	}
-}
-
-// allocateOwn assigns addresses to a Service that Herald serves: those of nodes, or else its own.
-func (b *state) allocateOwn(e *serviceState) {
-	pool := b.alloc.NodePool(e.req, e.nodePool)
-	if pool == nil {
-		b.applyResult(e, b.alloc.Allocate(e.req))
+func (p *nodePart) setNode(n *corev1.Node) {
+	next := poolNodeOf(n)
+	if reflect.DeepEqual(p.nodes[n.Name], next) {
 		return
 	}
-	ok, refusal := b.nodePools.use(e, pool)
-	if ok || b.stayOnNodes(e) {
-		b.alloc.Vacate(e.key)
-		e.refusal = refusal
+	if p.nodes[n.Name] = next; len(next.addresses) == 0 {
+		delete(p.nodes, n.Name)
+	}
+	p.updateAPIServers()
+	p.state.alloc.SetNodes(p)
+}
+
+func (p *nodePart) setSpeakers(all reports.Speakers) {
+	next := nodeReports{states: all.States, hosts: all.Hosts(), dead: slices.Sorted(maps.Keys(all.Unreachable))}
+	for name, host := range next.hosts {
+		if host.Proxy.UsesIPVS() {
+			next.ipvs = append(next.ipvs, name)
+		}
+		next.proven = next.proven || host.Proxy != "" && all.States[name] != reports.Gone
+	}
+	if slices.Sort(next.ipvs); !reflect.DeepEqual(p.reported, next) {
+		p.reported = next
+		p.state.alloc.SetNodes(p)
+	}
+}
+
+func (p *nodePart) setEndpoints(key types.NamespacedName) {
+	if key.Name == "" || key == cluster.APIService {
+		p.updateAPIServers()
+		p.state.alloc.SetNodes(p)
+		p.state.markChanged(cluster.APIService) // the status of pools lists its ports
+	} else if e := p.state.services[key]; e != nil && len(e.addresses.From(service.OnNode)) > 0 {
+		p.state.allocate(e)
+		p.state.releaseUnwanted(e)
+	}
+}
+
+// updateAPIServers marks the ports of the API servers on nodes as used.
+func (p *nodePart) updateAPIServers() {
+	if p.state.endpoints == nil {
 		return
 	}
-	refused := e.req // like an invalid request, it keeps the addresses of other pools, and gets no new ones
-	refused.Fault, refused.Pools = refusal, nil
-	e.nodePool = ""
-	e.setLeases(b.alloc.Allocate(refused).Leases, refusal)
-}
-
-// stayOnNodes lets a Service that does not get what it requests keep its addresses of nodes, and reports whether it can.
-func (b *state) stayOnNodes(e *serviceState) (ok bool) {
-	if pool := b.alloc.Pool(e.nodePool); pool != nil {
-		ok, _ = b.nodePools.use(e, pool)
+	for _, slice := range p.state.endpoints(cluster.APIService) {
+		for _, at := range slice.APIServers {
+			if p.Has(at.Addr()) {
+				p.apiServers[at.Port()] = distinct(append(p.apiServers[at.Port()], at.Addr()))
+			}
+		}
 	}
-	return ok
-}
-
-// followNodes decides again about the Services of these pools if nodes or ports have changed, the oldest first.
-func (b *state) followNodes() {
-	for b.nodePools.changed {
-		b.nodePools.changed = false
-		var all []*serviceState
-		for key := range b.nodePools.services {
-			all = append(all, b.services[key])
+	for port, addrs := range p.apiServers {
+		addrs = slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return !p.Has(addr) })
+		p.apiServers[port] = addrs
+		user := ipam.User{
+			ID: fmt.Sprint("port of the API server/", port), Name: "the API server", Service: cluster.APIService,
+			Ports: []service.Port{{Protocol: corev1.ProtocolTCP, Number: int32(port)}}, Vital: true,
 		}
-		slices.SortFunc(all, func(x, y *serviceState) int { return older(x.svc, y.svc) })
-		for _, e := range all {
-			b.allocate(e)
-			b.releaseUnwanted(e)
-		}
+		p.state.alloc.Use(user, addrs)
+		user.ID, user.Vital = user.ID+"/other addresses", false // most API servers listen on all
+		p.state.alloc.Use(user, p.addressesBeside(addrs))
 	}
 }
 
-// updateSpeakers evaluates the Speakers, and removes the addresses of dead nodes from Services.
-func (c *Controller) updateSpeakers() {
-	together := c.speakers.evaluate()
-	c.speakers.setStates(together.States)
-	c.state.nodePools.setSpeakers(c.speakers.all(), together)
-	c.state.allocateWaiting()
+// addressesBeside returns all addresses of the nodes that have one of these.
+func (p *nodePart) addressesBeside(some []netip.Addr) (all []netip.Addr) {
+	for _, n := range p.nodes {
+		if slices.ContainsFunc(some, n.has) {
+			for _, a := range n.addresses {
+				all = append(all, a.addr)
+			}
+		}
+	}
+	return all
+}
+
+// Hazard implements ipam.Nodes. Only reports show that the addresses are safe, and no timeout does. The report of one
+// node must not take all Services down.
+func (p *nodePart) Hazard() (why *service.Refusal, certain bool) {
+	switch ipvs := p.reported.ipvs; {
+	case len(ipvs) > 0:
+		const format = "the service proxy of %s uses IPVS, which takes addresses of other nodes in a Service for its own " +
+			"and cuts the node off from them: use another pool, or use kube-proxy in another mode and " +
+			"delete the interface kube-ipvs0 or kube-dummy-if"
+		why = &service.Refusal{Reason: ipam.ProxyUsesIPVS, Message: fmt.Sprintf(format, reports.Nodes(ipvs))}
+		return why, len(ipvs) > 1 && len(ipvs) == len(p.reported.hosts)
+	case p.state.hasSpeakers && !p.reported.proven:
+		return &service.Refusal{Reason: ipam.WaitingForNodes, Message: "waiting for a speaker to report a service proxy " +
+			"that is safe with the addresses of nodes: start the speakers, or upgrade them: heraldctl speakers"}, false
+	case p.state.endpoints == nil:
+		return &service.Refusal{Reason: ipam.WaitingForNodes, Message: "waiting for the EndpointSlices, which have the " +
+			"ports of the API servers: check the controller's permissions: heraldctl doctor"}, false
+	}
+	return nil, false
 }

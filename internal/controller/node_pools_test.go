@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus"
@@ -31,6 +32,16 @@ func (w *world) nodeAt(name, address string) {
 	w.node(name)
 	w.EditNode(name, func(n *corev1.Node) {
 		n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}}
+	})
+}
+
+// externalIP gives a node an ExternalIP, and lets its speaker report it.
+func (w *world) externalIP(node, address string, onInterface bool) {
+	w.EditNode(node, func(n *corev1.Node) {
+		n.Status.Addresses = append(n.Status.Addresses[:1], corev1.NodeAddress{Type: corev1.NodeExternalIP, Address: address})
+	})
+	w.EditSpeaker(node, func(s *v1beta1.Speaker) {
+		s.Status.ExternalIPs = []v1beta1.ExternalIP{{Address: address, OnInterface: onInterface}}
 	})
 }
 
@@ -110,9 +121,7 @@ func TestNodeThatIsNotReadyLeavesTheStatusUnlessItIsTheLast(t *testing.T) {
 		w.shows("shop", "192.0.2.12 @nodes True:AddressAssigned")
 		w.Delete("nodes", "", "n2")
 		w.shows("shop", "192.0.2.11 @nodes True:AddressAssigned")
-		w.EditNode("n1", func(n *corev1.Node) {
-			n.Status.Addresses = append(n.Status.Addresses, corev1.NodeAddress{Type: corev1.NodeExternalIP, Address: "203.0.113.1"})
-		})
+		w.externalIP("n1", "203.0.113.1", true)
 		w.shows("shop", "203.0.113.1 @nodes True:AddressAssigned")
 		w.Delete("ipaddresspools", "", "nodes")
 		w.shows("shop", "False:NoPools")
@@ -194,8 +203,14 @@ func TestServiceKeepsTheAddressesOfNodesWhenItCannotGetMore(t *testing.T) {
 		w.shows("shop", onBothNodes)
 		w.EditService("web", "shop", fromPool("secure"))
 		w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:PortNotAllowed")
+		w.EditService("web", "shop", fromPool("nodes"))
 		w.EditService("web", "shop", wants(corev1.IPFamilyPolicyRequireDualStack, v4, v6))
 		w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:NoNodes")
+		w.EditService("web", "shop", wants(corev1.IPFamilyPolicySingleStack, v4))
+		w.shows("shop", onBothNodes)
+		w.EditPool("nodes", func(p *v1beta1.IPAddressPool) { p.Spec.Nodes.AddressType = "ExternalIP" })
+		w.shows("shop", "192.0.2.11 192.0.2.12 @nodes False:NoNodes")
+		w.hasCondition("the pool", w.poolConditions("nodes"), conditionAvailable, metav1.ConditionFalse, "NoNodes")
 	})
 }
 
@@ -209,9 +224,61 @@ func TestNoNewServiceGetsAddressesOfNodesWithIPVS(t *testing.T) {
 		w.hasCondition("the pool", w.poolConditions("nodes"), conditionAvailable, metav1.ConditionFalse, "ProxyUsesIPVS")
 		w.service("shop", onPort(80))
 		w.shows("shop", "False:ProxyUsesIPVS")
-		w.shows("old", onBothNodes)
+		w.shows("old", "192.0.2.11 192.0.2.12 @nodes False:ProxyUsesIPVS")
 		w.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.IPVS = false })
 		w.shows("shop", onBothNodes)
+		w.proxyIs(v1beta1.ProxyKubeRouter) // now all nodes are cut off from each other
+		w.shows("old", "False:ProxyUsesIPVS")
+	})
+}
+
+func (w *world) proxyIs(proxy v1beta1.ServiceProxy) {
+	for _, node := range []string{"n1", "n2"} {
+		w.EditSpeaker(node, func(s *v1beta1.Speaker) { s.Status.ServiceProxy = proxy })
+	}
+}
+
+func TestNoTimeoutReplacesTheReportAboutTheProxy(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.pool("public", "203.0.113.1") // the Service does not skip a pool that may serve it
+		w.proxyIs("")
+		w.start("")
+		w.service("shop", onPort(80))
+		time.Sleep(time.Hour)
+		w.stillShows("shop", "False:WaitingForNodes")
+		w.proxyIs(v1beta1.ProxyOther)
+		w.shows("shop", onBothNodes)
+		w.proxyIs("")
+		w.stillShows("shop", onBothNodes)
+	})
+}
+
+func TestCordonRemovesNoAddress(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		w.start("")
+		w.service("shop", onPort(80))
+		w.EditNode("n1", func(n *corev1.Node) { n.Spec.Unschedulable = true })
+		w.stillShows("shop", onBothNodes)
+	})
+}
+
+func TestInternalIPIsListedBehindNAT(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const firstBehindNAT = "203.0.113.11 203.0.113.12 192.0.2.11 @nodes True:AddressAssigned"
+		w := withNodePool(t)
+		w.externalIP("n1", "203.0.113.11", false)
+		w.externalIP("n2", "203.0.113.12", true)
+		w.start("")
+		w.service("shop", onPort(80))
+		w.shows("shop", firstBehindNAT)
+		w.nodeAt("n3", "127.0.0.1") // it only reports its proxy
+		w.Delete("speakers", "", "n1")
+		w.Delete("speakers", "", "n2")
+		w.stillShows("shop", firstBehindNAT)
+		w.service("new", onPort(81))
+		w.shows("new", "203.0.113.11 203.0.113.12 192.0.2.11 192.0.2.12 @nodes True:AddressAssigned")
 	})
 }
 
@@ -222,6 +289,9 @@ func TestStandbyRemovesADeadNodeWithoutALeader(t *testing.T) {
 		stop := w.start("")
 		w.service("shop", onPort(80))
 		w.shows("shop", onThreeNodes)
+		w.pool("public", "203.0.113.1")
+		w.service("mixed", onPort(81), fromPool("public,nodes"))
+		w.hasEvent("mixed", corev1.EventTypeNormal, eventAddressAssigned, "203.0.113.1")
 		stop()
 
 		ctx, cancel := context.WithCancel(t.Context())
@@ -242,7 +312,8 @@ func TestStandbyRemovesADeadNodeWithoutALeader(t *testing.T) {
 			})
 		}
 		wait.For(t, "n3 has left the status", func() bool {
-			return shownBy(w.Service("web", "shop")) == "192.0.2.11 and 192.0.2.12"
+			return shownBy(w.Service("web", "shop")) == "192.0.2.11 and 192.0.2.12" &&
+				shownBy(w.Service("web", "mixed")) == "203.0.113.1 and 192.0.2.11 and 192.0.2.12"
 		})
 
 		w.start("")

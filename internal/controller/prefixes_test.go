@@ -102,6 +102,8 @@ func TestPredictionsHaveThePrefixOfTheNodes(t *testing.T) {
 	cfg, _ := config.New(r)
 	speaker := v1beta1.Speaker{}
 	speaker.Name, speaker.Status.Interfaces = "n1", []v1beta1.SpeakerInterface{{Name: "eth0", Subnets: []string{"2001:db8:2::/64"}}}
+	node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	holder, waiting := corev1.Service{}, corev1.Service{}
 	holder.Namespace, holder.Name, waiting.Namespace, waiting.Name = "web", "holder", "web", "waiting"
 	for _, svc := range []*corev1.Service{&holder, &waiting} {
@@ -115,7 +117,7 @@ func TestPredictionsHaveThePrefixOfTheNodes(t *testing.T) {
 		{[]corev1.Service{waiting}, "2001:db8:2::1:0"},
 		{[]corev1.Service{holder, waiting}, "2001:db8:1::1:1"}, // the controller has not changed the prefix yet
 	} {
-		survey := NewSurvey("", cfg, r, Cluster{Namespaces: []corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "web"}}}, Nodes: []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}}, Speakers: []v1beta1.Speaker{speaker}, Services: c.services})
+		survey := NewSurvey("", cfg, r, Cluster{Namespaces: []corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "web"}}}, Nodes: []corev1.Node{node}, Speakers: []v1beta1.Speaker{speaker}, Services: c.services})
 		leases, refusal := survey.Holding(types.NamespacedName{Namespace: "web", Name: "waiting"})
 		if refusal != nil || len(leases) != 1 || leases[0].Addr.String() != c.want {
 			t.Errorf("with %d Services: %v, %v, want %s", len(c.services), leases, refusal, c.want)

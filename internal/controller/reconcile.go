@@ -2,7 +2,7 @@ package controller
 
 import (
 	"context"
-	"slices"
+	"reflect"
 	"time"
 
 	"github.com/go-kit/log/level"
@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube"
 )
 
@@ -64,13 +63,19 @@ func (c *Controller) updateNode(key types.NamespacedName) {
 	} else {
 		c.state.updateNode(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: key.Name}})
 	}
-	if c.config.followsNodes() || slices.ContainsFunc(c.config.accepted, config.Pool.OnNodes) {
-		c.reviewSoon()
-	}
+	c.reviewSoon()
 	if c.speakers != nil {
 		c.updateSpeakers()
 		c.speakers.recheckNode(key.Name)
 	}
+}
+
+// updateSpeakers evaluates the Speakers.
+func (c *Controller) updateSpeakers() {
+	all := c.speakers.evaluate()
+	c.speakers.setStates(all.States)
+	c.state.updateSpeakers(all)
+	c.reviewSoon()
 }
 
 func (c *Controller) updateService(key types.NamespacedName) {
@@ -87,7 +92,11 @@ func (c *Controller) updateService(key types.NamespacedName) {
 			e.staleSince = time.Now()
 		}
 	default:
-		c.state.update(obj.(*corev1.Service), time.Now())
+		svc := obj.(*corev1.Service)
+		if e != nil && kube.Newer(svc, e.svc) && !reflect.DeepEqual(e.svc.Spec, svc.Spec) {
+			c.queue.written.edited(queueKey{resourceServices, key})
+		}
+		c.state.update(svc, time.Now())
 	}
 	c.state.markChanged(key) // retries a write that failed
 }

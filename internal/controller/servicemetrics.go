@@ -54,7 +54,7 @@ func (m *serviceMetrics) collect(ch chan<- prometheus.Metric, services []service
 		return cmp.Or(cmp.Compare(x.key.Namespace, y.key.Namespace), cmp.Compare(x.key.Name, y.key.Name))
 	})
 	for _, s := range services {
-		series := 1 + len(s.leases)
+		series := 1 + len(s.addresses)
 		if room -= series; room < 0 {
 			omitted += series
 			continue
@@ -65,7 +65,7 @@ func (m *serviceMetrics) collect(ch chan<- prometheus.Metric, services []service
 			value = 1
 		}
 		gauge(m.allocated, value, s.key.Namespace, s.key.Name, reason)
-		for _, l := range s.leases {
+		for _, l := range s.addresses {
 			gauge(m.address, 1, s.key.Namespace, s.key.Name, l.Addr.String(), l.Pool)
 		}
 	}

@@ -3,7 +3,6 @@ package controller
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +14,6 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
-	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/reports"
 )
@@ -32,7 +30,7 @@ const (
 )
 
 // speakers contains the reports of speakers, and the Services whose service.ConditionAnnounced they may change. Its recheck
-// methods, subnets, await and peerProblems may be called on nil: if the configuration is a ConfigMap, speakers have no CRDs for
+// method and await may be called on nil: if the configuration is a ConfigMap, speakers have no CRDs for
 // their reports.
 type speakers struct {
 	slices, speakers, nodes cache.SharedIndexInformer
@@ -273,16 +271,9 @@ func (s *speakers) recheckNode(name string) {
 	}
 }
 
-func (s *speakers) all() (all []*v1beta1.Speaker) {
-	for _, obj := range s.speakers.GetStore().List() {
-		all = append(all, obj.(*v1beta1.Speaker))
-	}
-	return all
-}
-
 // evaluate returns what the Speakers say together. It reads only caches.
 func (s *speakers) evaluate() reports.Speakers {
-	return reports.SpeakersOf(s.all(), func(name string) bool {
+	return reports.SpeakersOf(listOf[v1beta1.Speaker](s.speakers), func(name string) bool {
 		node, _, _ := s.nodes.GetStore().GetByKey(name)
 		return nodeReady(node)
 	})
@@ -337,30 +328,4 @@ func (s *speakers) reports(key types.NamespacedName) (announcements []reports.An
 		}
 	}
 	return announcements, attempts
-}
-
-// peerProblems returns the problems with BGPPeers that only speakers can detect: a missing Secret, or a Node without the value
-// that a peer refers to.
-func (s *speakers) peerProblems() map[queueKey][]config.Problem {
-	if s == nil {
-		return nil
-	}
-	nodes := map[config.Problem][]string{}
-	for _, speaker := range s.all() {
-		for _, session := range speaker.Status.Sessions {
-			if session.Reason != "" {
-				p := config.Problem{Kind: config.KindBGPPeer, Name: session.Peer, Condition: config.ConditionResolvedRefs, Reason: session.Reason, Message: session.LastError}
-				nodes[p] = append(nodes[p], speaker.Name)
-			}
-		}
-	}
-	out := map[queueKey][]config.Problem{}
-	for _, p := range slices.SortedFunc(maps.Keys(nodes), func(x, y config.Problem) int { return strings.Compare(x.Reason+x.Message, y.Reason+y.Message) }) {
-		if !config.NamesNode(p.Reason) {
-			p.Message = reports.Nodes(nodes[p]) + ": " + p.Message
-		}
-		s := configKey(p.Kind, p.Name)
-		out[s] = append(out[s], p)
-	}
-	return out
 }

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/kube"
@@ -26,7 +27,7 @@ type state struct {
 	class       string // see service.Of
 	hasSpeakers bool   // speakers report announcements, so Services have the condition service.ConditionAnnounced
 	alloc       *ipam.Allocator
-	onNodes     func(netip.Prefix) bool // whether nodes have an IPv6 prefix; nil if that is unknown
+	parts       []part
 	services    map[types.NamespacedName]*serviceState
 	changed     []types.NamespacedName
 	// users are the Services with addresses that Herald did not assign: see setUses.
@@ -37,60 +38,31 @@ type state struct {
 	k3sServers map[string]bool
 	// replaced are the Services whose addresses another client has just replaced. recordReplaced clears it.
 	replaced []*serviceState
-	// leases are those of the pools with DHCP, by pool.
-	leases    map[string]*leaseTable
-	nodePools nodePools
-}
-
-// serviceState is a Service that Herald serves, or one that still has the status that Herald wrote.
-type serviceState struct {
-	key     types.NamespacedName
-	svc     *corev1.Service // the newest known version
-	req     service.Request
-	since   time.Time // when the controller first saw it without addresses; zero if it came with them
-	leases  []ipam.Lease
-	refusal *service.Refusal
-	// nodePool is the name of the pool if leases are addresses of nodes.
-	nodePool string
-	// notes are events that the next write records.
-	notes []event
-
-	reported
-	// unsettledSince is since when the reported conditions may be about to change; zero if they are settled.
-	unsettledSince time.Time
-
-	// egress is the desired service.ConditionEgress; nil for no condition.
-	egress *metav1.Condition
-	// leased is the same for service.ConditionLeased.
-	leased *metav1.Condition
-
-	// fresh are addresses that Herald has chosen.
-	fresh []freshAddress
-	// replaced is how often it got another address because a host had the one before: see replaceTaken.
-	replaced int
-	// passed is why its last new address is from another pool than the preferred one: see notePassed.
-	passed string
-	// foreign are the addresses and host names in its status that another client wrote and that stay.
-	foreign []string
-	// staleSince is since when the informer has shown an older version than svc; zero if it does not.
-	staleSince time.Time
-
-	// leaving means that Herald no longer serves the Service. Its addresses are free when the status that Herald wrote is
-	// removed.
-	leaving bool
-}
-
-// reported are the desired conditions that depend on the speakers' reports, while the Service has addresses. Each is nil for no condition.
-type reported struct {
-	announced *metav1.Condition // service.ConditionAnnounced
-	reachable *metav1.Condition // service.ConditionReachable
+	// endpoints returns those of a Service. It is nil until a part needs them and they have been read.
+	endpoints func(types.NamespacedName) []cluster.Endpoints
 }
 
 func newState(class string) *state {
-	return &state{
-		class: class, alloc: ipam.New(), services: map[types.NamespacedName]*serviceState{}, users: map[types.NamespacedName]bool{}, networks: map[netip.Prefix]bool{},
-		k3sServers: map[string]bool{}, nodePools: newNodePools(),
+	b := &state{
+		class: class, alloc: ipam.New(), services: map[types.NamespacedName]*serviceState{},
+		users: map[types.NamespacedName]bool{}, networks: map[netip.Prefix]bool{}, k3sServers: map[string]bool{},
 	}
+	b.parts = newParts(b)
+	return b
+}
+
+// read fills a new state that has its pools: first with the addresses that others use, then with the Services.
+func (b *state) read(f facts, namespaces []*corev1.Namespace, apiServers []netip.Addr) {
+	for _, n := range f.nodes {
+		b.updateNode(n)
+	}
+	b.updateSpeakers(f.speakers)
+	b.readSubnets(f)
+	b.updateAPIServers(apiServers)
+	for _, ns := range namespaces {
+		b.updateNamespace(ns.Name, ns.Labels)
+	}
+	b.start(f.services(), f.now)
 }
 
 // start adds the Services that exist when the controller starts. All of them keep the addresses that they have before any gets
@@ -113,11 +85,6 @@ func (b *state) start(services []*corev1.Service, now time.Time) {
 	}
 	for _, e := range all {
 		b.checkForeign(e)
-	}
-	for _, e := range seated {
-		if e.nodePool != "" { // it keeps its ports in the same way
-			b.allocate(e)
-		}
 	}
 	b.allocateAll(all)
 }
@@ -149,7 +116,7 @@ func (b *state) update(svc *corev1.Service, now time.Time) {
 			b.allocateWaiting()
 			return
 		}
-	} else if b.refresh(e, svc); e.leaving && len(b.alloc.Held(e.key)) == 0 && !b.hasOurStatus(svc) {
+	} else if b.refresh(e, svc); e.leaving && len(b.alloc.Held(e.key)) == 0 && !b.hasOurStatus(e) {
 		b.forget(e) // another Herald has replaced our status
 		b.setUses(svc, nil)
 		b.allocateWaiting()
@@ -184,29 +151,14 @@ func (b *state) refresh(e *serviceState, svc *corev1.Service) {
 // Service.
 func (b *state) addService(svc *corev1.Service, now time.Time) *serviceState {
 	req, ours := service.Of(svc, b.class)
-	if !ours && !b.hasOurStatus(svc) {
+	e := &serviceState{key: req.Key, svc: svc, req: req, addresses: req.Held.Assigned(), leaving: !ours}
+	if !ours && !b.hasOurStatus(e) {
 		return nil
 	}
-	e := &serviceState{key: keyOf(svc), svc: svc, req: req, leaving: !ours}
-	for _, h := range service.AddressesOf(svc).From(service.Virtual) { // service.ConditionAnnounced is about these addresses
-		e.leases = append(e.leases, ipam.Lease{Addr: h.Addr, Pool: h.Pool})
+	if b.hasSpeakers { // until they report a change
+		e.reported = reported{service.Announced(svc), service.Reachable(svc)}
 	}
-	for _, h := range recorded(svc).Addresses.From(service.OnNode) {
-		e.nodePool, e.leases = h.Pool, append(e.leases, ipam.Lease{Addr: h.Addr, Pool: h.Pool})
-	}
-	if shown := service.Announced(svc); shown != nil && (b.hasSpeakers || e.nodePool != "") {
-		e.announced = shown.DeepCopy() // until speakers report a change
-	}
-	if shown := service.Reachable(svc); shown != nil && b.hasSpeakers {
-		e.reachable = shown.DeepCopy()
-	}
-	if shown := service.EgressCondition(svc); shown != nil && b.hasSpeakers {
-		e.egress = shown.DeepCopy()
-	}
-	if shown := service.Leased(svc); shown != nil && b.hasSpeakers {
-		e.leased = shown.DeepCopy()
-	}
-	if len(e.req.Held) == 0 && e.nodePool == "" {
+	if len(req.Held) == 0 {
 		e.since = now
 	}
 	b.services[e.key] = e
@@ -216,16 +168,16 @@ func (b *state) addService(svc *corev1.Service, now time.Time) *serviceState {
 // hasOurStatus reports whether a Service that is not ours still has the status that a controller of this class wrote. A Service
 // of another class may belong to another Herald, unless its condition lists addresses of Herald and its ingress was written by
 // another client. A Service that waits for its last finalizer counts too.
-func (b *state) hasOurStatus(svc *corev1.Service) bool {
-	switch {
-	case b.mustFinalize(svc):
+func (b *state) hasOurStatus(e *serviceState) bool {
+	switch svc := e.svc; {
+	case b.mustFinalize(e):
 		return true
 	case !service.Marked(svc):
 		return false
 	case svc.Spec.Type != corev1.ServiceTypeLoadBalancer || service.OfClass(svc, b.class):
 		return true
 	default:
-		return len(recorded(svc).Addresses) > 0 && service.IngressManager(svc) != "" && !kube.WroteIngress(svc)
+		return len(e.req.Recorded.Addresses) > 0 && service.IngressManager(svc) != "" && !kube.WroteIngress(svc)
 	}
 }
 
@@ -235,7 +187,7 @@ func (b *state) keepAddresses(e *serviceState) {
 		return
 	}
 	req := e.req
-	req.Held = req.Held.From(service.Virtual)
+	req.Held = req.Held.Assigned()
 	for _, u := range b.alloc.Seat(req) {
 		switch u.Reason {
 		case ipam.AddressInUse:
@@ -254,58 +206,40 @@ func (b *state) allocate(e *serviceState) {
 	switch {
 	case e.leaving:
 		b.alloc.Cancel(e.key)
-		b.nodePools.leave(e)
-		e.setLeases(nil, nil)
+		e.setResult(ipam.Result{})
 	case len(e.foreign) > 0:
 		b.alloc.Cancel(e.key)
-		b.nodePools.leave(e)
 		for _, l := range b.alloc.Held(e.key) {
-			if !shows(e.svc, l.Addr) {
+			if !e.shows(l.Addr) {
 				b.alloc.ReleaseAddress(e.key, l.Addr)
 			}
 		}
-		e.setLeases(b.alloc.Held(e.key), b.servedByOther(e))
+		e.setResult(ipam.Result{Addresses: b.alloc.Held(e.key), Refusal: b.servedByOther(e)})
 	default:
-		b.allocateOwn(e)
+		b.applyResult(e, b.alloc.Allocate(e.req))
 	}
 }
 
 // applyResult applies the result of a Service's request.
 func (b *state) applyResult(e *serviceState, r ipam.Result) {
-	if len(r.Leases) == 0 && b.stayOnNodes(e) {
-		e.refusal = r.Refusal
-		return
+	b.notePassed(e, r.Addresses)
+	for _, p := range b.parts {
+		r.Addresses = append(r.Addresses, p.keeps(e)...)
 	}
-	b.nodePools.leave(e)
-	b.notePassed(e, r.Leases)
-	e.setLeases(append(r.Leases, b.earlier(e)...), r.Refusal)
+	e.setResult(r)
 }
 
 // notePassed remembers why a new address is not from the pool that the Service would use first, such as that of its team.
-func (b *state) notePassed(e *serviceState, leases []ipam.Lease) {
+func (b *state) notePassed(e *serviceState, addresses service.Addresses) {
 	if len(e.req.Pools) > 0 || len(e.req.Addresses) > 0 {
 		e.passed = ""
 		return
 	}
-	for _, l := range leases {
-		if !slices.Contains(e.leases, l) && !shows(e.svc, l.Addr) {
+	for _, l := range addresses {
+		if !slices.Contains(e.addresses, l) && !e.shows(l.Addr) {
 			e.passed = b.alloc.PassedOver(e.req, l.Pool, service.FamilyOf(l.Addr))
 		}
 	}
-}
-
-// setLeases sets the addresses of a Service, and why it lacks others. Reports of speakers about earlier addresses no longer count.
-func (e *serviceState) setLeases(leases []ipam.Lease, refusal *service.Refusal) {
-	if !slices.Equal(addrsOf(leases), addrsOf(e.leases)) {
-		e.reported, e.unsettledSince = reported{}, time.Time{}
-	}
-	for _, l := range leases {
-		if !slices.Contains(addrsOf(e.leases), l.Addr) && !shows(e.svc, l.Addr) {
-			e.fresh = append(e.fresh, freshAddress{addr: l.Addr})
-		}
-	}
-	e.fresh = slices.DeleteFunc(e.fresh, func(f freshAddress) bool { return !slices.Contains(addrsOf(leases), f.addr) })
-	e.leases, e.refusal = leases, refusal
 }
 
 // releaseUnwanted releases the addresses that a Service neither requests nor shows any more. It drops a leaving Service whose
@@ -316,7 +250,7 @@ func (b *state) releaseUnwanted(e *serviceState) {
 		unwanted = b.alloc.Held(e.key)
 	}
 	for _, l := range unwanted {
-		if !shows(e.svc, l.Addr) {
+		if !e.shows(l.Addr) {
 			b.alloc.ReleaseAddress(e.key, l.Addr)
 		}
 	}
@@ -350,21 +284,20 @@ func (b *state) restore(svc *corev1.Service, now time.Time) {
 // forget removes a Service and releases its addresses.
 func (b *state) forget(e *serviceState) {
 	delete(b.services, e.key)
-	e.leases, e.refusal = nil, nil
+	e.addresses, e.refusal = nil, nil
 	b.alloc.Release(e.key)
-	b.nodePools.leave(e)
 }
 
 // allocateWaiting assigns free addresses to waiting Services, the oldest first.
 func (b *state) allocateWaiting() {
 	for {
-		b.followNodes()
 		key, r, ok := b.alloc.Serve()
 		if !ok {
 			return
 		}
 		if e := b.services[key]; e != nil {
 			b.applyResult(e, r)
+			b.releaseUnwanted(e)
 			b.markChanged(key)
 		}
 	}
@@ -373,13 +306,6 @@ func (b *state) allocateWaiting() {
 // updateNamespace sets the labels of a namespace. They select the pools for its Services.
 func (b *state) updateNamespace(name string, labels map[string]string) {
 	b.alloc.SetNamespace(name, labels)
-	if b.alloc.Waiting() > 0 {
-		for _, e := range b.services {
-			if e.key.Namespace == name && len(e.leases) == 0 && b.alloc.NodePool(e.req, "") != nil {
-				b.nodePools.services[e.key], b.nodePools.changed = true, true
-			}
-		}
-	}
 	b.allocateWaiting()
 }
 
@@ -417,20 +343,28 @@ func (b *state) updatePools(pools []config.Pool) {
 func (b *state) desired(e *serviceState) kube.ServiceStatus {
 	if e.leaving {
 		// A Service of another class or type keeps its ingress, which belongs to another controller.
-		return kube.ServiceStatus{OthersIngress: !service.OfClass(e.svc, b.class) || !showsOurs(e.svc), Finalize: b.mustFinalize(e.svc)}
-	}
-	s := kube.ServiceStatus{
-		OthersIngress: len(e.foreign) > 0 || len(e.leases) == 0 && b.abandoned(e.svc) && len(recorded(e.svc).Addresses.From(service.OnNode)) == 0,
-		Allocated:     condition(e), Egress: e.egress, Leased: e.leased,
+		return kube.ServiceStatus{OthersIngress: !service.OfClass(e.svc, b.class) || !e.showsOurs(), Finalize: b.mustFinalize(e)}
 	}
 	var pools []string
-	for _, l := range e.leases {
-		s.Addresses = append(s.Addresses, l.Addr)
-		pools = append(pools, l.Pool)
+	for _, h := range e.addresses {
+		pools = append(pools, h.Pool)
 	}
-	s.Pool = service.PoolAnnotation(pools)
-	if len(s.Addresses) > 0 {
-		s.Announced, s.Reachable = e.announced, e.reachable
+	s := kube.ServiceStatus{
+		Addresses: e.addresses.Addrs(), Pool: service.PoolAnnotation(pools),
+		OthersIngress: len(e.foreign) > 0 || len(e.addresses) == 0 && b.abandoned(e.svc) && !e.showsOurs(),
+	}
+	add := func(c *metav1.Condition) {
+		if c != nil && s.Condition(c.Type) == nil {
+			s.Conditions = append(s.Conditions, *c)
+		}
+	}
+	add(condition(e))
+	for _, p := range b.parts {
+		add(p.condition(e))
+	}
+	if len(e.addresses) > 0 {
+		add(e.announced)
+		add(e.reachable)
 	}
 	return s
 }
@@ -450,15 +384,6 @@ func (b *state) takeChanged() []types.NamespacedName {
 	return out
 }
 
-func shows(svc *corev1.Service, addr netip.Addr) bool {
-	return slices.ContainsFunc(append(service.AddressesOf(svc).From(service.Virtual, service.Foreign), recorded(svc).Addresses.From(service.OnNode)...), func(h service.Held) bool { return h.Addr == addr })
-}
-
-// showsOurs reports whether a Service has addresses that Herald wrote.
-func showsOurs(svc *corev1.Service) bool {
-	return len(service.AddressesOf(svc).Assigned()) > 0
-}
-
 func keyOf(svc *corev1.Service) types.NamespacedName {
 	return types.NamespacedName{Namespace: svc.Namespace, Name: svc.Name}
 }
@@ -466,10 +391,4 @@ func keyOf(svc *corev1.Service) types.NamespacedName {
 // older orders Services by age, then by name, so that the order is the same at each start.
 func older(x, y *corev1.Service) int {
 	return cmp.Or(x.CreationTimestamp.Compare(y.CreationTimestamp.Time), cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
-}
-
-// recorded returns what Herald last wrote about the addresses of a Service.
-func recorded(svc *corev1.Service) service.Allocation {
-	req, _ := service.Of(svc, "")
-	return req.Recorded
 }

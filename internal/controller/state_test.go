@@ -41,8 +41,8 @@ func balanced(name string, born int64) *corev1.Service {
 // wantAddress fails the test if a Service does not hold exactly this address. An empty want means no address.
 func wantAddress(t *testing.T, b *state, when string, svc *corev1.Service, want string) {
 	t.Helper()
-	if e := b.services[keyOf(svc)]; want == "" && len(e.leases) != 0 || want != "" && (len(e.leases) != 1 || e.leases[0].Addr.String() != want) {
-		t.Errorf("%s, %s has %v, refused: %v; want %q", when, svc.Name, e.leases, e.refusal, want)
+	if e := b.services[keyOf(svc)]; want == "" && len(e.addresses) != 0 || want != "" && (len(e.addresses) != 1 || e.addresses[0].Addr.String() != want) {
+		t.Errorf("%s, %s has %v, refused: %v; want %q", when, svc.Name, e.addresses, e.refusal, want)
 	}
 }
 
@@ -93,14 +93,14 @@ func TestNewAddressClearsAnnouncedCondition(t *testing.T) {
 	svc.Status.Conditions = []metav1.Condition{{Type: service.ConditionAnnounced, Status: metav1.ConditionTrue, Reason: service.ReasonAnnounced, Message: "192.0.2.0 is announced by L2 from node n1"}}
 	b.start([]*corev1.Service{svc}, time.Now())
 	e := b.services[keyOf(svc)]
-	if c := b.desired(e).Announced; c == nil {
+	if c := b.desired(e).Condition(service.ConditionAnnounced); c == nil {
 		t.Error("after a restart, the condition is gone")
 	}
 	svc = svc.DeepCopy()
 	svc.Spec.LoadBalancerIP = "192.0.2.1"
 	b.update(svc, time.Now())
 	wantAddress(t, b, "when it requests another address", svc, "192.0.2.1")
-	if c := b.desired(e).Announced; c != nil {
+	if c := b.desired(e).Condition(service.ConditionAnnounced); c != nil {
 		t.Errorf("it has another address, and says: %s", c.Message)
 	}
 }
@@ -124,7 +124,7 @@ func TestNewServiceChangesNoOther(t *testing.T) {
 	if touched = slices.Compact(touched); len(touched) != 1 || touched[0] != keyOf(one) {
 		t.Errorf("a new Service changed %v, want only itself", touched)
 	}
-	if e := b.services[keyOf(one)]; len(e.leases) != 1 {
-		t.Errorf("it holds %v, refused: %v", e.leases, e.refusal)
+	if e := b.services[keyOf(one)]; len(e.addresses) != 1 {
+		t.Errorf("it holds %v, refused: %v", e.addresses, e.refusal)
 	}
 }

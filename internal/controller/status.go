@@ -28,22 +28,29 @@ func (c *Controller) reviewSoon() { c.queue.AddAfter(reviewKey, c.pause) }
 
 // review computes the status of all configuration objects, and queues those that need a write.
 func (c *Controller) review() {
-	c.updateSubnets()
-	c.followPrefixes()
-	c.updateLeases()
-	c.updateEgress()
+	f := c.facts()
+	c.state.readSubnets(f)
+	if again := c.state.updateParts(f); again > 0 {
+		c.queue.AddAfter(reviewKey, again)
+	}
+	reported := map[queueKey][]config.Problem{}
+	for _, p := range f.speakers.PeerProblems() {
+		s := configKey(p.Kind, p.Name)
+		reported[s] = append(reported[s], p)
+	}
 	counts := map[string][]ipam.Count{}
 	for _, n := range c.state.alloc.Counts() {
 		counts[n.Pool] = append(counts[n.Pool], n)
 	}
 	c.config.want = make(map[queueKey]v1beta1.IPAddressPoolStatus, len(c.config.objects))
-	reserved, peers := c.state.alloc.Reserved(), c.speakers.peerProblems()
+	reserved := c.state.alloc.Reserved()
 	for s, o := range c.config.objects {
-		problems := slices.Concat(c.config.problems[s], peers[s])
+		problems := slices.Concat(c.config.problems[s], reported[s])
 		status := statusOf(o.kind, problems, counts[o.GetName()], reserved[o.GetName()])
-		status.Leases = c.leaseStatus(o)
-		if pool := c.state.alloc.Pool(o.GetName()); o.kind == config.KindIPAddressPool && pool != nil && pool.Nodes != nil {
-			c.state.setNodePoolStatus(pool, &status)
+		if pool, ok := o.Object.(*v1beta1.IPAddressPool); ok {
+			for _, p := range c.state.parts {
+				p.addStatus(pool, &status)
+			}
 		}
 		c.config.want[s] = status
 	}
@@ -86,7 +93,7 @@ func (c *Controller) reconcileObject(ctx context.Context, s queueKey) {
 		return // all kinds of configObject are registered
 	}
 	deleted := false // the source will report the deletion
-	if c.queue.write(ctx, s, before.GetUID(), kube.Fields(patch), func(ctx context.Context) error {
+	if c.queue.write(ctx, s, before.GetUID(), kube.Fields(patch, before.shown.Conditions...), func(ctx context.Context) error {
 		err := c.client.PatchStatus(ctx, s.resource, s.key.Name, patch, into)
 		if deleted = apierrors.IsNotFound(err); deleted {
 			return nil

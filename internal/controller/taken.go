@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/reports"
 )
@@ -52,20 +53,16 @@ func (b *state) replaceTaken(e *serviceState, all []reports.Announcement) bool {
 			!slices.ContainsFunc(e.fresh, func(f freshAddress) bool { return f.addr == addr && f.unknown(a) }) || e.requests(addr) || !slices.Equal(b.alloc.Holders(addr), []types.NamespacedName{e.key}) {
 			continue
 		}
-		leased := b.leaseWith(addr)
-		if leased != nil && leased.Declined == a.Address {
-			continue
-		}
 		e.replaced++
-		before := e.leases
+		before := e.addresses
 		b.setUser(ipam.User{ID: "host/" + a.Address, Name: outsideHost, OnRequest: true}, []string{a.Address})
-		if leased != nil { // the Service moves when the DHCP server grants another address
-			leased.Declined = a.Address
+		if slices.ContainsFunc(b.parts, func(p part) bool { return p.replaces(addr) }) {
+			e.fresh = slices.DeleteFunc(e.fresh, func(f freshAddress) bool { return f.addr == addr }) // once is enough
 			b.markChanged(e.key)
 			return false
 		}
 		b.alloc.ReleaseAddress(e.key, addr)
-		if b.allocate(e); len(e.leases) < len(before) { // there is no other one
+		if b.allocate(e); len(e.addresses) < len(before) { // there is no other one
 			b.keepAddresses(e)
 			b.allocate(e)
 			return false
@@ -74,4 +71,9 @@ func (b *state) replaceTaken(e *serviceState, all []reports.Announcement) bool {
 		return true
 	}
 	return false
+}
+
+// requests reports whether a Service requests this address, or its host part.
+func (e *serviceState) requests(addr netip.Addr) bool {
+	return slices.Contains(e.req.Addresses, addr) || addr.Is6() && slices.Contains(e.req.Addresses, config.HostPart(addr))
 }

@@ -3,7 +3,6 @@ package controller
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -12,10 +11,9 @@ import (
 
 	"github.com/go-kit/log/level"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/service"
 )
@@ -26,7 +24,7 @@ func (c *Controller) recordWrite(before serviceState, want kube.ServiceStatus, s
 	now := time.Now()
 	if e := c.state.services[before.key]; e != nil && e.svc.UID == before.svc.UID { // else the Service was deleted during the write
 		e.notes = e.notes[min(len(before.notes), len(e.notes)):] // keeps notes that were added during the write
-		if !e.since.IsZero() && want.Allocated != nil && want.Allocated.Status == metav1.ConditionTrue {
+		if !e.since.IsZero() && meta.IsStatusConditionTrue(want.Conditions, service.ConditionAllocated) {
 			c.metrics.duration.Observe(now.Sub(e.since).Seconds())
 			c.metrics.waited.Observe(now.Sub(service.WaitingSince(before.svc.CreationTimestamp.Time, e.since)).Seconds())
 			e.since = time.Time{}
@@ -141,14 +139,6 @@ func (c *Controller) recordEvent(svc *corev1.Service, t event) {
 // logReleased logs the addresses that a deleted Service has released. There is no object left for an event.
 func (c *Controller) logReleased(e *serviceState) {
 	if held := c.state.alloc.Held(e.key); len(held) > 0 {
-		level.Info(c.logger).Log("msg", "Released "+spell(held)+": the Service is deleted", "reason", eventAddressReleased, "svc", e.key, "ip", text.Join(addrsOf(held), ","))
+		level.Info(c.logger).Log("msg", "Released "+service.FormatAddresses(held)+": the Service is deleted", "reason", eventAddressReleased, "svc", e.key, "ip", text.Join(held.Addrs(), ","))
 	}
-}
-
-func addrsOf(leases []ipam.Lease) []netip.Addr {
-	var addrs []netip.Addr
-	for _, l := range leases {
-		addrs = append(addrs, l.Addr)
-	}
-	return addrs
 }

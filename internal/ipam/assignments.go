@@ -21,15 +21,22 @@ type assignments struct {
 	waiting     waiting
 	holders     map[types.NamespacedName]*holder
 	allocations map[netip.Addr]*allocation
+	ports       portTable
+	nodes       Nodes
 }
 
-// allocation is an address that Services hold.
+// allocation is what fills a slot: an address that Services hold, or a claim to ports.
 type allocation struct {
 	addr  netip.Addr
 	pool  *pool // it counts for this pool
 	owner *pool // the pool whose range contains it or whose source has supplied it, or nil; usually the same as pool
+	// fromSource means that a source has supplied it, whatever kind its pool has now.
+	fromSource bool
 	// revoked means that the source has replaced it, so that its holders cannot take it back.
 	revoked bool
+	// onlyPorts means that it is the claim of one Service: see claims.go. Then addr is the unspecified address of its
+	// family, as for a socket, and holders is empty.
+	onlyPorts bool
 
 	holders   []*holder // oldest first
 	successor *holder   // gets the address when the Services that are releasing it have done so: see swap
@@ -39,12 +46,24 @@ type allocation struct {
 
 func (t *allocation) family() family { return familyOfAddr(t.addr) }
 
-// leasesOf returns addresses as leases, or nil if there are none.
-func leasesOf(all []*allocation) (leases []Lease) {
-	for _, t := range all {
-		leases = append(leases, Lease{Addr: t.addr, Pool: t.pool.Name})
+func (t *allocation) held() service.Held {
+	return service.Held{Addr: t.addr, Pool: t.pool.Name, Origin: service.Virtual}
+}
+
+// addressesOf returns the addresses for some allocations of a Service, or nil if there are none.
+func (a *assignments) addressesOf(key types.NamespacedName, some []*allocation) (all service.Addresses) {
+	for _, t := range some {
+		if !t.onlyPorts {
+			all = append(all, t.held())
+			continue
+		}
+		for _, h := range a.ports.tenants[key].listed {
+			if t.gave(h) {
+				all = append(all, h)
+			}
+		}
 	}
-	return leases
+	return all
 }
 
 // meets reports whether the address of a holder meets a part of its request. It does not if the Service may no longer
@@ -54,14 +73,21 @@ func (t *allocation) meets(req *service.Request, h *holder) bool {
 		return false
 	}
 	if addr := req.Address(familyNames[t.family()]); addr.IsValid() {
-		return addr == t.addr || config.IsHostPart(addr) && addr == config.HostPart(t.addr) // no pool has the host part: see resolve
+		sameHost := config.IsHostPart(addr) && addr == config.HostPart(t.addr) // no pool has the host part: see resolve
+		return !t.onlyPorts && (addr == t.addr || sameHost)
 	}
-	return (req.Pool() == "" || req.Pool() == t.pool.Name) && !(t.pool.Renumber && t.owner != t.pool) && !t.outdated()
+	renumbered := t.pool.Renumber && t.owner != t.pool || t.outdated()
+	return (req.Pool() == "" || req.Pool() == t.pool.Name) && !renumbered && t.pool.supply.suits(t, req)
 }
 
 // outdated reports whether the address has an earlier prefix of its pool. It does not count for quotas, because its Service also gets one
 // with the current prefix, and may need both for days.
 func (t *allocation) outdated() bool { return t.owner != t.pool && t.pool.IsOutdated(t.addr) }
+
+// freesQuota reports whether the quota count of a holder's namespace drops when it releases the allocation.
+func (t *allocation) freesQuota(h *holder) bool {
+	return !t.onlyPorts && !t.outdated() && !t.sharedIn(h.key.Namespace, h)
+}
 
 // admits reports whether another Service may share the address with all holders, including those that are releasing it. It
 // ignores users.
@@ -100,20 +126,26 @@ func (t *allocation) count(n int) {
 	}
 }
 
-func (a *assignments) newHolder(req *service.Request) *holder {
-	h := &holder{key: req.Key, created: req.Created}
-	h.update(req)
-	a.holders[h.key] = h
+// holderFor returns the holder of a request, and adds it if it is new.
+func (a *assignments) holderFor(req *service.Request) *holder {
+	h := a.holders[req.Key]
+	if h == nil {
+		h = &holder{key: req.Key, created: req.Created}
+		h.update(req)
+		a.holders[h.key] = h
+	}
 	return h
 }
 
 // newAllocation removes an address from the free ones, and returns its allocation, which counts for p. The caller adds a holder.
 func (a *assignments) newAllocation(addr netip.Addr, p *pool) *allocation {
 	t := &allocation{addr: addr, pool: p, owner: a.pools.owner(addr, p)}
+	t.fromSource = t.supplied()
 	a.occupy(addr, a.pools.of(addr))
 	a.allocations[addr] = t
 	t.count(1)
 	a.updatePool(p, t.family())
+	a.checkNodes(addr)
 	return t
 }
 
@@ -137,13 +169,14 @@ func (a *assignments) addHolder(t *allocation, h *holder, part int) {
 // removeHolder removes a holder of an address. An address without holders is free again.
 func (a *assignments) removeHolder(t *allocation, h *holder) {
 	t.holders = slices.DeleteFunc(t.holders, func(x *holder) bool { return x == h })
-	a.forgetLease(t, h, false)
+	a.forgetAddress(t, h, false)
 	a.groups.update(t)
 	if len(t.holders) == 0 {
 		delete(a.allocations, t.addr)
 		t.count(-1)
 		a.freeAddress(t.addr, a.pools.of(t.addr))
 		a.updatePool(t.pool, t.family())
+		a.checkNodes(t.addr)
 	}
 	if t.successor == h || !slices.ContainsFunc(t.holders, func(x *holder) bool { return !x.wants(t) }) {
 		t.successor = nil
@@ -154,9 +187,9 @@ func (a *assignments) removeHolder(t *allocation, h *holder) {
 	a.retryAt(t.addr)
 }
 
-// forgetLease removes an address from its holder, and remembers it as the previous one. See lastAddress for withdrawn.
-func (a *assignments) forgetLease(t *allocation, h *holder, withdrawn bool) {
-	last := lastAddress{addr: t.addr, pool: t.pool.Name, withdrawn: withdrawn}
+// forgetAddress removes an address from its holder, and remembers it as the previous one. See lastAddress for withdrawn.
+func (a *assignments) forgetAddress(t *allocation, h *holder, withdrawn bool) {
+	last := lastAddress{addr: t.addr, pool: t.pool.Name, withdrawn: withdrawn, fromSource: t.fromSource}
 	if s, wanted := h.slotOf(t); wanted {
 		a.memory.remember(lastKey{h.key, s}, last)
 		h.put(s, nil)
@@ -175,6 +208,11 @@ func (a *assignments) startRelease(h *holder, t *allocation) {
 	}
 	s, _ := h.slotOf(t)
 	h.put(s, nil)
+	if t.onlyPorts { // its addresses are released one by one
+		tenant := a.ports.tenants[h.key]
+		a.retryPorts(tenant.req.Ports, tenant)
+		return
+	}
 	h.leaving = append(h.leaving, t)
 	if t.successor == h {
 		t.successor = nil
@@ -241,13 +279,13 @@ func (a *assignments) chargeTo(namespace string, t *allocation, n int) {
 }
 
 // setPools replaces the pools, and returns the withdrawn addresses: see Allocator.SetPools.
-func (a *assignments) setPools(pools []config.Pool) map[types.NamespacedName][]Lease {
+func (a *assignments) setPools(pools []config.Pool) map[types.NamespacedName]service.Addresses {
 	a.pools = newPoolIndex(pools)
 	a.namespaces.resetQuotas()
 	for _, w := range a.waiting.all {
 		w.ordered, w.joins = nil, types.NamespacedName{} // it orders again when it is retried
 	}
-	withdrawn := map[types.NamespacedName][]Lease{}
+	withdrawn := map[types.NamespacedName]service.Addresses{}
 	var evicted []*allocation
 	for addr, t := range a.allocations {
 		p := a.home(t)
@@ -266,8 +304,8 @@ func (a *assignments) setPools(pools []config.Pool) map[types.NamespacedName][]L
 	for _, t := range evicted {
 		delete(a.allocations, t.addr)
 		for _, h := range t.holders {
-			withdrawn[h.key] = append(withdrawn[h.key], leasesOf([]*allocation{t})...)
-			a.forgetLease(t, h, true)
+			withdrawn[h.key] = append(withdrawn[h.key], t.held())
+			a.forgetAddress(t, h, true)
 		}
 		t.holders, t.successor = nil, nil
 		a.groups.update(t)
@@ -290,5 +328,6 @@ func (a *assignments) setPools(pools []config.Pool) map[types.NamespacedName][]L
 		a.updatePool(p, ipv4)
 		a.updatePool(p, ipv6)
 	}
+	a.moveClaims(withdrawn)
 	return withdrawn
 }

@@ -70,7 +70,7 @@ func BenchmarkAllocateAndRelease(b *testing.B) {
 					fill(b, a, req, inUse)
 					b.ReportAllocs()
 					for b.Loop() {
-						if r := a.Allocate(req); len(r.Leases) != 1 {
+						if r := a.Allocate(req); len(r.Addresses) != 1 {
 							b.Fatal("refused")
 						}
 						a.Release(req.Key)
@@ -94,7 +94,7 @@ func BenchmarkChurn(b *testing.B) {
 			for b.Loop() {
 				req.Key = keys[random.IntN(len(keys))]
 				a.Release(req.Key)
-				if r := a.Allocate(req); len(r.Leases) != 1 {
+				if r := a.Allocate(req); len(r.Addresses) != 1 {
 					b.Fatal("refused")
 				}
 			}

@@ -72,17 +72,6 @@ func (x *poolIndex) choiceOf(req *service.Request, namespace labels.Set) *choice
 	return c
 }
 
-// withoutSources returns those pools of a choice that list their addresses.
-func (x *poolIndex) withoutSources(c *choice) *choice {
-	listed := &choice{tiers: [2]bitset{newBitset(len(x.all)), newBitset(len(x.all))}}
-	for _, p := range x.all {
-		if c.has(p) && p.source == "" {
-			listed.tiers[c.tier(p)].set(p.rank, true)
-		}
-	}
-	return listed
-}
-
 // first returns the preferred pool of a choice that has free addresses of these families and suits, or nil.
 func (x *poolIndex) first(c *choice, suits func(*pool) bool, families ...family) *pool {
 	if c.only != nil {

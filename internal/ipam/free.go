@@ -94,6 +94,8 @@ type lastAddress struct {
 	// withdrawn means that the Service lost the address together with its pool. It gets the address back as soon as a pool
 	// contains it.
 	withdrawn bool
+	// fromSource is that of its allocation.
+	fromSource bool
 	// restored means that the Service had the address before it was restored from a backup. Anybody can claim that.
 	restored bool
 }

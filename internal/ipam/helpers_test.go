@@ -187,7 +187,7 @@ func request(tb testing.TB, s string) service.Request {
 	return req
 }
 
-func leases(ls []Lease) string {
+func leases(ls service.Addresses) string {
 	var out []string
 	for _, l := range ls {
 		out = append(out, l.Addr.String()+"@"+l.Pool)
@@ -196,7 +196,7 @@ func leases(ls []Lease) string {
 }
 
 func spellResult(r Result) string {
-	out := []string{leases(r.Leases)}
+	out := []string{leases(r.Addresses)}
 	if len(r.Unwanted) > 0 {
 		out = append(out, "leaving "+leases(r.Unwanted))
 	}

@@ -22,9 +22,9 @@ type holder struct {
 	created time.Time
 	pools   []string         // that it requests
 	sharing *service.Sharing // nil unless it may share addresses
-	// leases are its addresses by slot, with nil for an empty one. Addresses in slots that the request does not have
+	// slots contain its addresses, with nil for an empty one. Addresses in slots that the request does not have
 	// are a surplus, which stays until the Service has all addresses of their family that it requests.
-	leases  [families][]*allocation
+	slots   [families][]*allocation
 	leaving []*allocation // no longer wanted, but not yet released
 	// mustMove are the addresses that the Service may no longer share with the other holders, because it has changed.
 	// It keeps each until it gets another one.
@@ -49,29 +49,29 @@ func (h *holder) shares(with *service.Sharing) bool { return h.sharing != nil &&
 
 // at returns the address in a slot, or nil. h may be nil.
 func (h *holder) at(s slot) *allocation {
-	if h == nil || s.part >= len(h.leases[s.family]) {
+	if h == nil || s.part >= len(h.slots[s.family]) {
 		return nil
 	}
-	return h.leases[s.family][s.part]
+	return h.slots[s.family][s.part]
 }
 
 // put replaces the address in a slot. t may be nil.
 func (h *holder) put(s slot, t *allocation) {
 	h.setMustMove(h.at(s), false)
-	for len(h.leases[s.family]) <= s.part {
-		h.leases[s.family] = append(h.leases[s.family], nil)
+	for len(h.slots[s.family]) <= s.part {
+		h.slots[s.family] = append(h.slots[s.family], nil)
 	}
-	h.leases[s.family][s.part] = t
+	h.slots[s.family][s.part] = t
 }
 
 // slotOf returns the slot of an address, and whether it is in one. If not, the Service is releasing it.
 func (h *holder) slotOf(t *allocation) (slot, bool) {
-	i := slices.Index(h.leases[t.family()], t)
+	i := slices.Index(h.slots[t.family()], t)
 	return slot{t.family(), i}, i >= 0
 }
 
 // wants reports whether the Service holds an address and is not releasing it.
-func (h *holder) wants(t *allocation) bool { return slices.Contains(h.leases[t.family()], t) }
+func (h *holder) wants(t *allocation) bool { return slices.Contains(h.slots[t.family()], t) }
 
 // emptySlot returns the first empty slot of a family. h may be nil.
 func (h *holder) emptySlot(f family) slot {
@@ -88,7 +88,7 @@ func (h *holder) wanted(of ...family) (all []*allocation) {
 		return nil
 	}
 	for _, f := range of {
-		for _, t := range h.leases[f] {
+		for _, t := range h.slots[f] {
 			if t != nil {
 				all = append(all, t)
 			}
@@ -112,6 +112,13 @@ func (h *holder) setMustMove(t *allocation, must bool) {
 	if must {
 		h.mustMove = append(h.mustMove, t)
 	}
+}
+
+func keysOf(all []*holder) (keys []types.NamespacedName) {
+	for _, h := range all {
+		keys = append(keys, h.key)
+	}
+	return keys
 }
 
 // without removes an address from a list.

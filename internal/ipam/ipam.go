@@ -2,6 +2,8 @@
 // and keeps these rules:
 //
 //   - Services get the same address only if they may share it. An address that is used elsewhere is not assigned: see Use.
+//     On the addresses of nodes, these rules hold for each pair of address and port.
+//   - A Service skips the pools that cannot serve it, whatever their kind.
 //   - An address in use changes only if the Service's own request excludes it or its pool is gone. It is released only after
 //     its replacement has been allocated.
 //   - A released address is assigned to another Service only after all others.
@@ -15,11 +17,13 @@
 //   - assignments: which Service holds which address
 //   - holder: the addresses of one Service, each in the slot for a part of its request
 //   - poolIndex and choice: which pools may serve a Service
+//   - supply: what differs between the kinds of pool
 //   - stock and memory: the free addresses of a pool, and who had which address before
 //   - namespaces, users and groups: quotas, addresses that are used elsewhere, and shared addresses
 //   - selection: the best addresses for one part of a request, or why there are none
 //   - waiting: the Services that lack an address, in the order in which they are served
 //   - orders: what Services wait for from the source of a pool, such as a DHCP server
+//   - claims and portTable: the ports that Services have on the addresses of nodes
 package ipam
 
 import (
@@ -33,22 +37,18 @@ import (
 	"heraldlb.io/herald/internal/service"
 )
 
-// Lease is an address that a Service holds, and the pool that it counts for.
-type Lease struct {
-	Addr netip.Addr
-	Pool string
-}
-
 // Result is the result of a request.
 type Result struct {
-	// Leases are the addresses that the Service holds now, in the order of the requested families.
-	Leases []Lease
+	// Addresses are the addresses that the Service holds now, in the order of the requested families.
+	Addresses service.Addresses
 	// Unwanted are addresses that the Service still holds although they have been replaced or their family is no longer
 	// requested. The caller releases them with ReleaseAddress when the Service no longer shows them. No other Service gets them
 	// before.
-	Unwanted []Lease
+	Unwanted service.Addresses
 	// Refusal is the reason if the request is not fully met.
 	Refusal *service.Refusal
+	// Impaired means that Refusal is about addresses that the Service has, and not only about some that it lacks.
+	Impaired bool
 }
 
 // Unseated is an address that a Service cannot keep.
@@ -69,7 +69,7 @@ func New() *Allocator {
 	a := &Allocator{assignments{
 		namespaces: namespaces{}, groups: groups{}, waiting: newWaiting(), memory: memory{since: map[netip.Addr]uint64{}},
 		users:   users{addresses: map[string][]netip.Addr{}, of: map[netip.Addr][]User{}},
-		holders: map[types.NamespacedName]*holder{}, allocations: map[netip.Addr]*allocation{},
+		holders: map[types.NamespacedName]*holder{}, allocations: map[netip.Addr]*allocation{}, ports: newPortTable(),
 	}}
 	a.SetPools(nil)
 	return a
@@ -79,7 +79,7 @@ func New() *Allocator {
 // keep theirs. An allocated address counts for the pool that contains it now. If there is none, or if its Service requests the
 // previous pool by name, it counts for the previous pool. If that no longer exists either, the address is withdrawn. SetPools
 // returns the withdrawn addresses by Service. After it, Serve retries all waiting Services.
-func (a *Allocator) SetPools(pools []config.Pool) map[types.NamespacedName][]Lease {
+func (a *Allocator) SetPools(pools []config.Pool) map[types.NamespacedName]service.Addresses {
 	a.waiting.retryAll("")
 	withdrawn := a.setPools(pools)
 	a.restore()
@@ -126,16 +126,20 @@ func (a *Allocator) allocate(req service.Request, o outcome) Result {
 	asked := req.Addresses
 	req.Addresses = a.resolve(&req, h)
 	parts := req.Parts()
+	a.updateTenant(&req)
 	if h != nil {
 		a.updateRequest(h, &req, parts)
 	} else {
 		a.memory.restore(req.Key, req.Restored)
 	}
+	a.dropEmptyClaims(req.Key)
 	w := waiter{request: &req, parts: parts, asked: asked}
 	refusal, order := req.Fault, pick{}
 	if req.Fault == nil {
 		refusal, order = a.fillParts(&w, o)
 	}
+	impairment := a.expandClaims(&w)
+	refusal = join(impairment, refusal)
 	h = a.holders[req.Key]
 	if w.lost = a.lost(req.Key, h.lacking(parts)); refusal != nil && (req.Fault == nil || w.lost) {
 		w.wanted = slices.Concat(req.Addresses, a.memory.restored(req.Key, len(parts)))
@@ -145,7 +149,7 @@ func (a *Allocator) allocate(req service.Request, o outcome) Result {
 			a.await(waiting, order)
 		}
 	}
-	return result(&req, h, refusal)
+	return Result{a.inOrder(&req, h), a.Unwanted(req.Key), refusal, impairment != nil}
 }
 
 // fillParts allocates what a Service lacks. If something remains, it returns a refusal and what to order from a source,
@@ -157,7 +161,7 @@ func (a *Allocator) fillParts(w *waiter, o outcome) (refusal *service.Refusal, o
 	var refusals []*service.Refusal
 	for i := range w.parts {
 		s := a.selectFor(w, i)
-		if i == 0 { // only the first part can order an address: see findPools
+		if i == 0 { // only the first part can order an address: see sourceSupply.refuses
 			s.outcome = o
 		}
 		if why := a.fill(&s); why != nil {
@@ -182,52 +186,35 @@ func (a *Allocator) fill(s *selection) *service.Refusal {
 		return nil
 	}
 	picks, why := s.choose()
-	if four := &picks[ipv4]; four.awaited() {
-		switch {
-		case four.pool.Name == s.outcome.supplied.Pool && four.joins.Name == "":
-			four.addr = s.outcome.supplied.Addr
-		case why[ipv6] != nil && s.req.AllFamilies: // it could not use the address
-			*four = pick{}
-		default:
-			s.order, why[ipv4] = *four, waitingFor(four.pool)
-			*four = pick{}
+	for _, f := range []family{ipv6, ipv4} { // an order comes last
+		inVain := s.req.AllFamilies && why[1-f] != nil
+		if picks[f].pool == nil || inVain {
+			continue
+		}
+		if why[f] = picks[f].pool.supply.prepare(s, &picks[f]); why[f] != nil {
+			picks[f] = pick{}
 		}
 	}
 	primary := familyOf(s.req.Families[0])
 	refusal := join(why[primary], why[1-primary])
-	for f, one := range picks {
+	for _, one := range picks {
 		if one.pool == nil || refusal != nil && s.req.AllFamilies {
 			continue
 		}
-		if s.holder == nil {
-			s.holder = a.newHolder(s.whole)
-		}
-		a.take(s.holder, slot{family(f), s.part}, one)
+		s.holder = a.holderFor(s.whole)
+		one.pool.supply.take(s, one)
 	}
 	return refusal
 }
 
-// take assigns a selected address to a Service.
-func (a *Allocator) take(h *holder, s slot, one pick) {
-	if one.shared == nil {
-		if !one.addr.IsValid() {
-			one.addr = one.pool.free[s.family].next(a.waiting.requested)
-		}
-		one.shared = a.newAllocation(one.addr, one.pool)
-	}
-	a.addHolder(one.shared, h, s.part)
-}
-
-func result(req *service.Request, h *holder, refusal *service.Refusal) Result {
-	if h == nil {
-		return Result{Refusal: refusal}
-	}
+// inOrder returns Result.Addresses. h may be nil.
+func (a *Allocator) inOrder(req *service.Request, h *holder) service.Addresses {
 	var all []*allocation
 	for _, name := range req.Families {
 		all = append(all, h.wanted(familyOf(name))...)
 	}
 	all = slices.DeleteFunc(all, func(t *allocation) bool { return t.successor == h })
-	return Result{leasesOf(all), leasesOf(h.leaving), refusal}
+	return a.addressesOf(req.Key, all)
 }
 
 // Seat lets a Service keep the addresses that it holds according to req.Held, and returns those that it cannot keep. Call it
@@ -238,6 +225,7 @@ func result(req *service.Request, h *holder, refusal *service.Refusal) Result {
 // returned too, and move when they can get another address. An address that another client assigned is kept only if a pool
 // contains it, it is not used, and the request has room for it.
 func (a *Allocator) Seat(req service.Request) []Unseated {
+	a.updateTenant(&req)
 	var refused []Unseated
 	for _, held := range req.Held {
 		if u := a.seat(&req, held); u.Reason != "" {
@@ -248,6 +236,9 @@ func (a *Allocator) Seat(req service.Request) []Unseated {
 }
 
 func (a *Allocator) seat(req *service.Request, held service.Held) Unseated {
+	if a.isOfNode(req.Key, held) {
+		return a.seatOnNode(req, held)
+	}
 	h, f := a.holders[req.Key], familyOfAddr(held.Addr)
 	t := a.allocations[held.Addr]
 	user := a.users.takenBy(held.Addr, req.Key, &req.Sharing)
@@ -269,9 +260,7 @@ func (a *Allocator) seat(req *service.Request, held service.Held) Unseated {
 	case t == nil:
 		t = a.newAllocation(held.Addr, p)
 	}
-	if h == nil {
-		h = a.newHolder(req)
-	}
+	h = a.holderFor(req)
 	a.addHolder(t, h, h.emptySlot(f).part)
 	switch {
 	case has > 0 && t.outdated(): // the Service has got its replacement before: see Outdated
@@ -284,19 +273,21 @@ func (a *Allocator) seat(req *service.Request, held service.Held) Unseated {
 }
 
 // Release releases and returns all addresses of a Service. The Service no longer waits.
-func (a *Allocator) Release(key types.NamespacedName) []Lease {
+func (a *Allocator) Release(key types.NamespacedName) service.Addresses {
 	a.Cancel(key)
-	h := a.holders[key]
-	all := h.allocations()
-	freed := leasesOf(all)
-	for _, t := range slices.Backward(all) { // the address that it wanted last becomes its previous one
-		a.removeHolder(t, h)
+	freed := a.Held(key)
+	for _, h := range slices.Backward(freed) { // the address that it wanted last becomes its previous one
+		a.ReleaseAddress(key, h.Addr)
 	}
 	return freed
 }
 
 // ReleaseAddress releases an address of a Service, and reports whether the Service held it.
 func (a *Allocator) ReleaseAddress(key types.NamespacedName, addr netip.Addr) bool {
+	if tenant := a.ports.tenants[key]; tenant.has(addr) {
+		a.releasePorts(tenant, addr)
+		return true
+	}
 	h, t := a.holders[key], a.allocations[addr]
 	if h == nil || t == nil || !slices.Contains(t.holders, h) {
 		return false
@@ -306,36 +297,42 @@ func (a *Allocator) ReleaseAddress(key types.NamespacedName, addr netip.Addr) bo
 }
 
 // Held returns the addresses of a Service: IPv4, IPv6, then those that it still has to release.
-func (a *Allocator) Held(key types.NamespacedName) []Lease {
-	return leasesOf(a.holders[key].allocations())
+func (a *Allocator) Held(key types.NamespacedName) service.Addresses {
+	all := a.addressesOf(key, a.holders[key].allocations())
+	if t := a.ports.tenants[key]; t != nil {
+		known := func(h service.Held) bool { return slices.Contains(all, h) }
+		all = append(all, slices.DeleteFunc(slices.Concat(t.listed, t.leaving), known)...)
+	}
+	return all
 }
 
 // Unwanted returns the addresses that a Service still has to release: see Result.
-func (a *Allocator) Unwanted(key types.NamespacedName) []Lease {
+func (a *Allocator) Unwanted(key types.NamespacedName) (all service.Addresses) {
 	if h := a.holders[key]; h != nil {
-		return leasesOf(h.leaving)
+		all = a.addressesOf(key, h.leaving)
+	}
+	if t := a.ports.tenants[key]; t != nil {
+		all = append(all, t.leaving...)
+	}
+	return all
+}
+
+// Holders returns the holders of an address, oldest first.
+func (a *Allocator) Holders(addr netip.Addr) []types.NamespacedName {
+	if t := a.allocations[addr]; t != nil {
+		return keysOf(t.holders)
 	}
 	return nil
 }
 
-// Holders returns the holders of an address, oldest first.
-func (a *Allocator) Holders(addr netip.Addr) (keys []types.NamespacedName) {
-	if t := a.allocations[addr]; t != nil {
-		for _, h := range t.holders {
-			keys = append(keys, h.key)
-		}
-	}
-	return keys
-}
-
 // Outdated returns those addresses of Unwanted that have an earlier prefix of the pool from which the Service has an address with the current one.
 // Clients may use them as long as nodes have that prefix.
-func (a *Allocator) Outdated(key types.NamespacedName) []Lease {
+func (a *Allocator) Outdated(key types.NamespacedName) service.Addresses {
 	h := a.holders[key]
 	if h == nil {
 		return nil
 	}
-	return leasesOf(slices.DeleteFunc(slices.Clone(h.leaving), func(t *allocation) bool {
+	return a.addressesOf(key, slices.DeleteFunc(slices.Clone(h.leaving), func(t *allocation) bool {
 		return !t.outdated() || !slices.ContainsFunc(h.wanted(ipv6), func(now *allocation) bool { return now.pool == t.pool })
 	}))
 }

@@ -311,7 +311,7 @@ func (m *model) updateRequest(s *modelService, changed bool) {
 
 // arrange puts the addresses of a family into slots: each time the pair of slot and address that suits best.
 func (m *model) arrange(s *modelService, f family) {
-	left, empty := s.wanted(f), s.slots(f)
+	left, empty, before := s.wanted(f), s.slots(f), maps.Clone(s.has)
 	maps.DeleteFunc(s.has, func(at slot, _ netip.Addr) bool { return at.family == f })
 	for len(left) > 0 && len(empty) > 0 {
 		var pairs [][]int
@@ -325,11 +325,12 @@ func (m *model) arrange(s *modelService, f family) {
 					samePool = samePool || m.counts[a] == p.Name
 				}
 				likeness := slices.Index([]bool{m.meetsRequest(s, at.part, a), a == requested, samePool, true}, true)
-				pairs = append(pairs, []int{likeness, i, j})
+				moves := slices.Index([]bool{before[at] == a, true}, true)
+				pairs = append(pairs, []int{likeness, moves, i, j})
 			}
 		}
 		best := slices.MinFunc(pairs, slices.Compare)
-		i, j := best[1], best[2]
+		i, j := best[2], best[3]
 		s.has[empty[i]] = left[j]
 		empty, left = slices.Delete(empty, i, i+1), slices.Delete(left, j, j+1)
 	}

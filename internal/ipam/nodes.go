@@ -1,9 +1,11 @@
 package ipam
 
 import (
-	"maps"
+	"fmt"
+	"net/netip"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/internal/config"
@@ -11,82 +13,172 @@ import (
 	"heraldlb.io/herald/internal/text"
 )
 
-// This file contains the pools whose Services use the addresses of nodes. All these Services have the same addresses,
-// so such a pool assigns ports. The caller knows the nodes.
+// This file contains the pools whose Services use the addresses of nodes. Such a pool fills a slot with a claim: the
+// Service's ports on all addresses of a family that the pool has now or later. claims.go turns claims into addresses,
+// and ports.go records who has which port.
 
-// NodePool returns the pool with addresses of nodes that a Service is to use, or nil if Allocate is to serve it. current
-// is the name of such a pool that it uses now, or empty. A Service that requests nothing keeps the kind of addresses
-// that it has. If it has none, it uses such a pool if that is the first of its pools.
-func (a *Allocator) NodePool(req service.Request, current string) *config.Pool {
-	if !a.pools.withNodes || req.Fault != nil || len(req.Addresses) > 0 || len(req.Pools) > 1 {
-		return nil
+// Nodes is what the caller knows about the nodes. Its methods must not call the Allocator.
+type Nodes interface {
+	// Has reports whether a node has an address.
+	Has(netip.Addr) bool
+	// Addresses returns all addresses of a family that a pool has, sorted.
+	Addresses(*config.PoolNodes, corev1.IPFamily) []netip.Addr
+	// Select returns those of the usable addresses that a Service is to list, in this order. It returns at least one
+	// if all addresses of the pool are usable.
+	Select(NodeChoice) []netip.Addr
+	// Hazard returns why addresses of nodes in a Service can harm the cluster, or nil. If its reason is Pending, that
+	// is not known yet. certain means that Services must also give up those that they have.
+	Hazard() (why *service.Refusal, certain bool)
+}
+
+// NodeChoice is the question which addresses of a family a Service is to list.
+type NodeChoice struct {
+	Service types.NamespacedName
+	Pool    *config.PoolNodes
+	Family  corev1.IPFamily
+	// Usable are the addresses of the pool on which the Service may have its ports, sorted.
+	Usable []netip.Addr
+	// Listed are the addresses of nodes that it has now.
+	Listed service.Addresses
+}
+
+// SetNodes must be called before there is a pool with addresses of nodes, and again when an answer of nodes may have
+// changed. After it, Serve retries the Services that have such addresses, and the waiting ones.
+func (a *Allocator) SetNodes(nodes Nodes) {
+	a.nodes = nodes
+	a.readNodes()
+}
+
+// readNodes updates the addresses of the pools, and retries all Services that they concern.
+func (a *assignments) readNodes() {
+	for _, p := range a.pools.onNodes {
+		for f := range families {
+			p.addrs[f] = slices.DeleteFunc(a.nodes.Addresses(p.Nodes, familyNames[f]), func(addr netip.Addr) bool {
+				return a.allocations[addr] != nil // a node has taken the address of a Service
+			})
+			p.total[f].SetInt64(int64(len(p.addrs[f])))
+			a.updatePool(p.pool, f)
+		}
 	}
-	if p := a.pools.byName[current]; p != nil && p.Nodes != nil && (req.Pool() == "" || req.Pool() == current) {
-		return &p.Pool
+	for _, t := range a.ports.tenants {
+		a.revisit(t)
 	}
-	if a.whyClosed(&req) != nil || req.Pool() == "" && len(a.holders[req.Key].wanted(ipv4, ipv6)) > 0 {
-		return nil
+	if len(a.pools.onNodes) > 0 {
+		a.waiting.retryAll("")
 	}
-	s := selection{choice: a.pools.choiceOf(&req, a.namespaces[req.Key.Namespace].labels), assignments: &a.assignments}
-	for _, p := range s.inOrder() {
-		switch {
-		case !s.choice.has(p) || p.Drain:
-		case p.Nodes != nil:
-			return &p.Pool
-		case p.inForce:
-			return nil
+}
+
+// checkNodes calls readNodes if an address that has been allocated or released is that of a node.
+func (a *assignments) checkNodes(addr netip.Addr) {
+	if len(a.pools.onNodes) > 0 && len(a.users.of[addr]) > 0 && a.nodes.Has(addr) {
+		a.readNodes()
+	}
+}
+
+// nodeSupply is the supply of such a pool.
+type nodeSupply struct {
+	*pool
+	addrs [families][]netip.Addr // sorted
+}
+
+func newNodeSupply(x *poolIndex, p *pool) supply {
+	n := &nodeSupply{pool: p}
+	p.inForce, x.particular = true, true
+	x.onNodes = append(x.onNodes, n)
+	return n
+}
+
+// nodeAddrs returns the addresses of nodes that a pool of any kind has in a family, sorted.
+func (p *pool) nodeAddrs(f family) []netip.Addr {
+	if n, ok := p.supply.(*nodeSupply); ok {
+		return n.addrs[f]
+	}
+	return nil
+}
+
+// hasNodeAddr reports whether an address is one of nodeAddrs.
+func (p *pool) hasNodeAddr(addr netip.Addr) bool {
+	_, found := slices.BinarySearchFunc(p.nodeAddrs(familyOfAddr(addr)), addr, netip.Addr.Compare)
+	return found
+}
+
+func (p *nodeSupply) hasRoom(f family) bool { return len(p.addrs[f]) > 0 }
+
+// refuses requires that the ports are free on all addresses, also on those that another Service may list later.
+func (p *nodeSupply) refuses(s *selection, f family) *service.Refusal {
+	if hazard, _ := s.nodes.Hazard(); hazard != nil && !Pending(hazard.Reason) {
+		return hazard
+	}
+	isOfPool := func(c *allocation) bool { return c.onlyPorts && c.pool == p.pool }
+	if slices.ContainsFunc(s.holder.wanted(f), isOfPool) {
+		return refuse(PoolNotAllowed, "the Service already has the addresses of nodes from pool %s: name it once", p.Name)
+	}
+	if !p.hasRoom(f) {
+		return noNodes(p.pool, f)
+	}
+	if why := s.whyNotAllowed(s.req, p.pool); why != nil {
+		return why
+	}
+	for _, addr := range p.addrs[f] {
+		covers := func(other *tenant) bool { return other.has(addr) || s.claims(other, addr) }
+		if why := s.whyInUse(s.req, addr, anyUser, covers); why != nil {
+			return why
 		}
 	}
 	return nil
 }
 
-// Pool returns the pool with a name, or nil.
-func (a *Allocator) Pool(name string) *config.Pool {
-	if p := a.pools.byName[name]; p != nil {
-		return &p.Pool
-	}
-	return nil
+func (*nodeSupply) prepare(s *selection, _ *pick) *service.Refusal {
+	hazard, _ := s.nodes.Hazard()
+	return hazard
 }
 
-// Vacate makes all addresses of a Service unwanted, because it uses those of nodes now. The Service no longer waits.
-func (a *Allocator) Vacate(key types.NamespacedName) {
-	a.Cancel(key)
-	h := a.holders[key]
-	for _, t := range h.wanted(ipv4, ipv6) {
-		a.startRelease(h, t)
+// take makes the former content of the slot a surplus, which stays until the request is met. The claim may add no
+// address, because pools can overlap.
+func (p *nodeSupply) take(s *selection, one pick) {
+	h, at := s.holder, slot{one.family, s.part}
+	if had := h.at(at); had != nil && len(s.whole.Pools) > 1 && !h.hasToMove(had) {
+		h.put(at, nil)
+		h.put(slot{at.family, max(len(h.slots[at.family]), len(s.whole.Pools))}, had)
+	}
+	s.addTenant(s.whole)
+	s.addClaim(h, at, p.pool)
+}
+
+// suits lets a Service keep an address from before the pool had this kind, unless it requests the pool.
+func (*nodeSupply) suits(t *allocation, req *service.Request) bool {
+	return t.onlyPorts || req.Pool() == ""
+}
+
+func (*nodeSupply) offer(f family) string {
+	return fmt.Sprintf("has the Service's ports on the %s addresses of nodes", familyNames[f])
+}
+
+func (p *nodeSupply) count(a *assignments, n *Count) {
+	n.OnlyPorts = true
+	if n.Refusal, _ = a.nodes.Hazard(); !p.hasRoom(ipv4) && !p.hasRoom(ipv6) {
+		n.Refusal = refuse(NoNodes, "the pool selects no node that has an address: check its spec.nodes")
 	}
 }
 
-// Ports records which Service has which port on the addresses of nodes.
-type Ports map[service.Port]types.NamespacedName
+func noNodes(p *pool, f family) *service.Refusal {
+	return refuse(NoNodes, "no node that pool %s selects has an %s address: "+
+		"check its spec.nodes, and the addresses in the status of the Nodes", p.Name, familyNames[f])
+}
 
-// Claim gives a Service these ports of a pool, or returns why it cannot have them all. Then it gets no new ones.
-func (all Ports) Claim(key types.NamespacedName, ports []service.Port, pool *config.Pool) *service.Refusal {
-	for _, p := range ports {
-		holder, taken := all[p]
-		switch user, _ := config.PortUser(p.Number); {
-		case user != "":
+// whyNotAllowed returns why a Service may not have its ports in a pool even if they are free, or nil.
+func (a *assignments) whyNotAllowed(req *service.Request, p *pool) *service.Refusal {
+	t := a.ports.tenants[req.Key]
+	hasPorts := t != nil && len(t.listed) > 0
+	for _, port := range req.Ports {
+		switch user, mayKeep := config.PortUser(port.Number); {
+		case user != "" && !(hasPorts && mayKeep):
 			return refuse(PortNotAllowed, "port %v on the addresses of nodes belongs to %s: "+
-				"use another port, or request another pool than %s", p, user, pool.Name)
-		case pool.Nodes != nil && !pool.Nodes.Allows(p.Number):
+				"use another port, or request another pool than %s", port, user, p.Name)
+		case p.OnNodes() && !p.Nodes.Allows(port.Number):
 			return refuse(PortNotAllowed, "port %v is not in spec.nodes.ports of pool %s (%s): "+
-				"use one of these, or add it there", p, pool.Name, text.First(pool.Nodes.Ports, maxPoolsListed))
-		case taken && holder != key:
-			return refuse(PortInUse, "port %v on the addresses of nodes is held by Service %s: "+
-				"use another port for one of them", p, holder)
+				"use one of these, or add it there", port, p.Name, text.First(p.Nodes.Ports, maxPoolsListed))
 		}
 	}
-	for _, p := range ports {
-		all[p] = key
-	}
 	return nil
-}
-
-// Release releases the ports of a Service, except some, and reports whether there were any.
-func (all Ports) Release(key types.NamespacedName, except []service.Port) bool {
-	before := len(all)
-	maps.DeleteFunc(all, func(p service.Port, holder types.NamespacedName) bool {
-		return holder == key && !slices.Contains(except, p)
-	})
-	return len(all) < before
 }

@@ -40,6 +40,7 @@ type pool struct {
 	config.Pool
 	// inForce is false for a pool without addresses. It exists only so that Services keep their addresses.
 	inForce bool
+	supply  supply
 	// source and limit are the result of config.Pool.Source, and orders is the number of open orders: see source.go.
 	source        string
 	limit, orders int
@@ -75,7 +76,8 @@ type poolIndex struct {
 	assigning  [families]bitset      // ranks of the pools with an address for a new Service
 	restricted []*pool               // pools with AutoAssign that serve only the Services that they select
 	labelled   bool                  // a pool selects namespaces by labels
-	withNodes  bool                  // a pool has the addresses of nodes
+	particular bool                  // a pool can refuse one Service and serve another one with the same choice
+	onNodes    []*nodeSupply         // of the pools with addresses of nodes, by rank
 	sourced    bool                  // a pool has a source
 
 	everyone *choice            // choice of the Services that no restricted pool selects
@@ -113,20 +115,7 @@ func (x *poolIndex) add(from config.Pool) *pool {
 	for f := range families {
 		p.free[f], p.total[f] = newStock(p.AvoidBuggyIPs), new(big.Int)
 	}
-	if from.Addresses != nil {
-		p.inForce = len(from.Addresses.Ranges()) > 0 || p.FollowsNodes()
-		for _, r := range from.Addresses.Ranges() {
-			f := familyOfAddr(r.From())
-			p.free[f].fresh.addRange(r.From(), r.To())
-			p.total[f].Add(p.total[f], size(r, p.AvoidBuggyIPs))
-			x.ranges[f] = append(x.ranges[f], poolRange{r, p})
-		}
-	}
-	if p.source, p.limit = from.Source(); p.source != "" {
-		p.inForce, x.sourced = true, true
-		p.total[ipv4].SetInt64(int64(p.limit))
-	}
-	x.withNodes = x.withNodes || p.Nodes != nil
+	p.supply = newSupply(x, p)
 	x.labelled = x.labelled || p.SelectsNamespaces()
 	x.all = append(x.all, p)
 	x.byName[p.Name] = p
@@ -174,8 +163,7 @@ func (x *poolIndex) outdated(addr netip.Addr, p *pool) bool {
 
 // update updates whether a pool has an address for a new Service. It returns true if this is so from now on.
 func (x *poolIndex) update(p *pool, f family) (gained bool) {
-	mayOrder := f == ipv4 && p.taken[f]+p.orders < p.limit
-	has := !p.Drain && (mayOrder || !p.free[f].empty())
+	has := !p.Drain && p.supply.hasRoom(f)
 	gained = has && !x.assigning[f].has(p.rank)
 	x.assigning[f].set(p.rank, has)
 	return gained
@@ -197,6 +185,10 @@ type Count struct {
 	Reserved int
 	// Source is the name of what supplies the addresses, if the pool does not list them. Then Total is its limit.
 	Source string
+	// OnlyPorts means that the pool assigns ports, so that assigned addresses stay available.
+	OnlyPorts bool
+	// Refusal is why the pool serves no further Service whatever the numbers are, or nil.
+	Refusal *service.Refusal
 	// Draining means that the pool assigns no new addresses.
 	Draining bool
 	// Prefix is that of the pool's host parts, if it has any. AwaitsPrefix means that it is unknown.
@@ -207,30 +199,32 @@ type Count struct {
 }
 
 // Free reports whether the pool has an address for a new Service.
-func (c Count) Free() bool { return c.Available.Sign() > 0 && !c.Draining }
+func (c Count) Free() bool { return c.Available.Sign() > 0 && !c.Draining && c.Refusal == nil }
 
-// Counts returns the counts of all pools, sorted by name, for each family with addresses.
+// Empty reports whether the pool has nothing of this family.
+func (c Count) Empty() bool {
+	return c.Total.Sign() == 0 && c.Assigned == 0 && !c.AwaitsPrefix && !c.Prefix.IsValid()
+}
+
+// Counts returns the counts of all pools, sorted by name, for each family with addresses or a Refusal.
 func (a *Allocator) Counts() []Count {
 	var counts []Count
+	onNodes := a.ports.listedByPool()
 	for _, p := range slices.SortedFunc(slices.Values(a.pools.all), func(x, y *pool) int { return cmp.Compare(x.Name, y.Name) }) {
 		for f := range families {
-			follows := f == ipv6 && p.FollowsNodes()
-			if p.total[f].Sign() == 0 && p.assigned[f] == 0 && !follows {
-				continue
-			}
 			n := Count{
-				Pool: p.Name, Family: familyNames[f], Total: new(big.Int).Set(p.total[f]), Assigned: p.assigned[f],
+				Pool: p.Name, Family: familyNames[f], Total: new(big.Int).Set(p.total[f]),
+				Assigned:  p.assigned[f] + onNodes[p.Name][f],
 				Available: new(big.Int).Sub(p.total[f], big.NewInt(int64(p.taken[f]+p.reserved[f]))), Outside: p.outside[f],
 				Reserved: p.reserved[f], Draining: p.Drain,
 			}
-			if f == ipv4 && p.source != "" {
-				n.Available.SetInt64(int64(max(0, p.limit-p.taken[f]-p.orders)))
-				n.Source = p.source
-			}
-			if follows {
+			p.supply.count(&a.assignments, &n)
+			if f == ipv6 && p.FollowsNodes() {
 				n.Prefix, n.AwaitsPrefix, n.Outdated = p.Prefix(), !p.Prefix().IsValid(), a.countOutdated(p)
 			}
-			counts = append(counts, n)
+			if !n.Empty() || n.Refusal != nil {
+				counts = append(counts, n)
+			}
 		}
 	}
 	return counts

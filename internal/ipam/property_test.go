@@ -151,7 +151,7 @@ func (h *history) allocate(req service.Request) {
 
 // keepsWhatItNeeds checks that a Service still has each address that it requests, and that it has no fewer addresses of
 // a family than before until it has all requested ones. Only an older Service of another Herald can take one.
-func (h *history) keepsWhatItNeeds(s *modelService, before []Lease) {
+func (h *history) keepsWhatItNeeds(s *modelService, before service.Addresses) {
 	for f := range families {
 		had := slices.DeleteFunc(addrs(before), func(a netip.Addr) bool { return familyOfAddr(a) != f || h.m.mustYield(s, a) })
 		for _, a := range had {
@@ -194,11 +194,11 @@ func (h *history) same(k types.NamespacedName, r Result, met bool) {
 	for _, l := range r.Unwanted {
 		leaving = append(leaving, l.Addr)
 	}
-	got := addrs(r.Leases)
+	got := addrs(r.Addresses)
 	if !slices.Equal(got, has) || met != (r.Refusal == nil) || !sameSet(leaving, s.leaving) {
 		h.Fatalf("%v: got %s, want %v, leaving %v, met %v", k, spellResult(r), has, s.leaving, met)
 	}
-	for _, l := range r.Leases {
+	for _, l := range r.Addresses {
 		if l.Pool != h.m.counts[l.Addr] {
 			h.Fatalf("%v: %v counts for pool %s, want %s", k, l.Addr, l.Pool, h.m.counts[l.Addr])
 		}
@@ -255,11 +255,11 @@ func (h *history) servable() (all, swappers []types.NamespacedName) {
 }
 
 // othersKeepAddresses checks that only Services that caused a change have lost an address, unless its pool is gone.
-func (h *history) othersKeepAddresses(before map[types.NamespacedName][]Lease, own []types.NamespacedName) {
+func (h *history) othersKeepAddresses(before map[types.NamespacedName]service.Addresses, own []types.NamespacedName) {
 	now := h.leases()
 	for k, ls := range before {
 		for _, l := range ls {
-			if slices.Contains(own, k) || slices.ContainsFunc(now[k], func(x Lease) bool { return x.Addr == l.Addr }) {
+			if slices.Contains(own, k) || slices.ContainsFunc(now[k], func(x service.Held) bool { return x.Addr == l.Addr }) {
 				continue
 			}
 			if from, _ := h.m.pool(l.Pool); from.Renumber || from.IsOutdated(l.Addr) {
@@ -279,10 +279,10 @@ func (h *history) othersKeepAddresses(before map[types.NamespacedName][]Lease, o
 }
 
 // leases returns the addresses of all Services.
-func (h *history) leases() map[types.NamespacedName][]Lease {
-	all := map[types.NamespacedName][]Lease{}
+func (h *history) leases() map[types.NamespacedName]service.Addresses {
+	all := map[types.NamespacedName]service.Addresses{}
 	for k, x := range h.a.holders {
-		all[k] = leasesOf(x.wanted(ipv4, ipv6))
+		all[k] = h.a.addressesOf(k, x.wanted(ipv4, ipv6))
 	}
 	return all
 }
@@ -577,7 +577,7 @@ func (h *history) poolObject(name string) *v1beta1.IPAddressPool {
 	return p
 }
 
-func addrs(ls []Lease) []netip.Addr {
+func addrs(ls service.Addresses) []netip.Addr {
 	var out []netip.Addr
 	for _, l := range ls {
 		out = append(out, l.Addr)

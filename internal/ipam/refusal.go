@@ -1,6 +1,7 @@
 package ipam
 
 import (
+	"cmp"
 	"fmt"
 	"math/big"
 	"net/netip"
@@ -11,58 +12,6 @@ import (
 
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/service"
-)
-
-// Reasons why a Service gets no address, in addition to those of package service.
-const (
-	// NoPools means that no pool is in force.
-	NoPools service.Reason = "NoPools"
-	// NoEligiblePool means that pools have addresses of the family, but the Service would have to request one of them by name.
-	NoEligiblePool service.Reason = "NoEligiblePool"
-	// FamilyUnavailable means that no pool has addresses of a requested family.
-	FamilyUnavailable service.Reason = "FamilyUnavailable"
-	// PrefixUnknown means that a pool has host parts, and no node has reported a prefix for them yet.
-	PrefixUnknown service.Reason = "PrefixUnknown"
-	// PoolExhausted means that all addresses of the suitable pools are in use.
-	PoolExhausted service.Reason = "PoolExhausted"
-	// WaitingForDHCP means that the Service has placed an order with a pool whose source is DHCP.
-	WaitingForDHCP service.Reason = "WaitingForDHCP"
-	// QuotaExceeded means that the Service's namespace has used up the pools' quotas.
-	QuotaExceeded service.Reason = "QuotaExceeded"
-	// PoolDraining means that the suitable pools are draining.
-	PoolDraining service.Reason = "PoolDraining"
-	// NamespaceUnknown means that pools select namespaces by labels, and those of the Service's namespace are not known yet.
-	NamespaceUnknown service.Reason = "NamespaceUnknown"
-	// PoolNotFound means that the requested pool does not exist.
-	PoolNotFound service.Reason = "PoolNotFound"
-	// PoolNotAccepted means that the requested pool is not in force.
-	PoolNotAccepted service.Reason = "PoolNotAccepted"
-	// PoolNotAllowed means that the requested pool does not select the Service.
-	PoolNotAllowed service.Reason = "PoolNotAllowed"
-	// AddressOutsidePool means that the requested address is in no pool, or not in the requested one.
-	AddressOutsidePool service.Reason = "AddressOutsidePool"
-	// AddressInUse means that another Service holds the address.
-	AddressInUse service.Reason = "AddressInUse"
-	// AddressUsed means that something else uses the address, for example a node.
-	AddressUsed service.Reason = "AddressUsed"
-	// SharingConflict means that a Service with the same sharing key holds the address, but another rule forbids sharing.
-	SharingConflict service.Reason = "SharingConflict"
-	// PortNotAllowed means that the Service may not have one of its ports on the addresses of nodes.
-	PortNotAllowed service.Reason = "PortNotAllowed"
-	// PortInUse means that another Service has one of its ports on the addresses of nodes.
-	PortInUse service.Reason = "PortInUse"
-	// NoNodes means that no selected node has an address for the Service.
-	NoNodes service.Reason = "NoNodes"
-	// ProxyUsesIPVS means that the addresses of nodes in a Service would cut nodes off from each other.
-	ProxyUsesIPVS service.Reason = "ProxyUsesIPVS"
-)
-
-// Additional reasons of an Unseated address.
-const (
-	// PoolGone means that no pool contains the address, and its previous pool no longer exists.
-	PoolGone service.Reason = "PoolGone"
-	// ExtraAddress means that the Service already has as many addresses of this family as it can have.
-	ExtraAddress service.Reason = "ExtraAddress"
 )
 
 // maxPoolsListed is how many pools a message lists. A condition may have 32 KiB and an event 1 KiB.
@@ -102,7 +51,7 @@ func (a *assignments) whyClosed(req *service.Request) *service.Refusal {
 	switch {
 	case p == nil:
 		return refuse(PoolNotFound, "requested IPAddressPool %s not found: create it, or request another pool", service.Quote(req.Pool()))
-	case !p.inForce && p.Nodes == nil:
+	case !p.inForce:
 		return refuse(PoolNotAccepted, "requested IPAddressPool %s is not accepted: see its condition Accepted", p.Name)
 	case !p.serves(req, namespace.labels):
 		return refuse(PoolNotAllowed, "requested IPAddressPool %s does not select this Service in its serviceAllocation: request another pool, or change serviceAllocation", p.Name)
@@ -256,10 +205,11 @@ func (s *selection) nearest(f family) (all []*allocation) {
 func (s *selection) describe(f family) *service.Refusal {
 	seen := map[service.Reason]bool{}
 	var passed []string
+	var refusal *service.Refusal // the first one
 	all := s.inOrder()
 	for i, p := range all {
 		reason := s.whySkipped(p, f)
-		seen[reason] = true
+		seen[reason], refusal = true, cmp.Or(refusal, s.refusalOf(p, f))
 		if i < maxPoolsListed {
 			passed = append(passed, fmt.Sprintf("pool %s: %s", p.Name, s.clause(reason, p, f)))
 		}
@@ -271,10 +221,14 @@ func (s *selection) describe(f family) *service.Refusal {
 	switch {
 	case len(all) == 0:
 		return refuse(NoPools, "no IPAddressPool exists: create one")
+	case len(all) == 1 && refusal != nil:
+		return refusal
 	case seen[PoolExhausted]:
 		return refuse(PoolExhausted, "no %s address: %s; add addresses to a pool or delete unused Services", name, tried)
 	case seen[QuotaExceeded]:
 		return refuse(QuotaExceeded, "no %s address: %s; raise the quota or delete unused Services", name, tried)
+	case refusal != nil:
+		return refuse(refusal.Reason, "no %s address: %s", name, tried)
 	case seen[PoolDraining]:
 		return refuse(PoolDraining, "no %s address: %s; end a drain or add another pool", name, tried)
 	case seen[PrefixUnknown]:
@@ -301,13 +255,19 @@ func (s *selection) inOrder() []*pool {
 	return slices.Concat(tiers[:]...)
 }
 
+// refusalOf returns why a pool refuses the Service although it is open to it, or nil.
+func (s *selection) refusalOf(p *pool, f family) *service.Refusal {
+	if !s.choice.has(p) || p.Drain {
+		return nil
+	}
+	return p.supply.refuses(s, f)
+}
+
 // whySkipped returns the reason why a pool has no address for the Service.
 func (s *selection) whySkipped(p *pool, f family) service.Reason {
-	switch {
-	case p.Nodes != nil && p.Drain:
-		return PoolDraining
-	case p.Nodes != nil:
-		return NoEligiblePool
+	switch refusal := s.refusalOf(p, f); {
+	case refusal != nil:
+		return refusal.Reason
 	case !p.inForce:
 		return NoPools
 	case p.total[f].Sign() == 0 && f == ipv6 && p.FollowsNodes() && !p.Prefix().IsValid() && s.choice.has(p):
@@ -327,6 +287,9 @@ func (s *selection) whySkipped(p *pool, f family) service.Reason {
 
 // clause returns this reason as text.
 func (s *selection) clause(reason service.Reason, p *pool, f family) string {
+	if refusal := s.refusalOf(p, f); refusal != nil {
+		return refusal.Message
+	}
 	switch name := familyNames[f]; reason {
 	case NoPools:
 		return "not accepted, see its condition Accepted"
@@ -335,9 +298,6 @@ func (s *selection) clause(reason service.Reason, p *pool, f family) string {
 	case PrefixUnknown:
 		return NoPrefix
 	case NoEligiblePool:
-		if p.Nodes != nil {
-			return "it has the addresses of nodes, so the Service must request only this pool"
-		}
 		if !p.AutoAssign {
 			return "autoAssign is false, so it must be requested by name"
 		}
@@ -380,7 +340,8 @@ func (a *Allocator) PassedOver(req service.Request, pool string, f corev1.IPFami
 		}
 		family := familyOf(f)
 		reason := s.whySkipped(p, family)
-		if reason == QuotaExceeded || reason == PoolExhausted && !s.pools.assigning[family].has(p.rank) {
+		exhausted := reason == PoolExhausted && !s.pools.assigning[family].has(p.rank)
+		if exhausted || reason == QuotaExceeded || s.refusalOf(p, family) != nil && !LacksFamily(reason) {
 			all = append(all, fmt.Sprintf("pool %s: %s", p.Name, s.clause(reason, p, family)))
 		}
 	}
@@ -409,10 +370,7 @@ func (a *Allocator) consider(req *service.Request) (out []Considered) {
 			f := familyOf(name)
 			c := Considered{Pool: p.Name, Family: name, Reason: s.whySkipped(p, f)}
 			if c.Reason == PoolExhausted && s.pools.assigning[f].has(p.rank) {
-				c.Reason, c.Why = "", fmt.Sprintf("has a free %s address", name)
-				if p.source != "" {
-					c.Why = fmt.Sprintf("can get an %s address from %s", name, p.source)
-				}
+				c.Reason, c.Why = "", p.supply.offer(f)
 			} else {
 				c.Why = s.clause(c.Reason, p, f)
 			}

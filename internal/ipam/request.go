@@ -32,7 +32,7 @@ func (a *Allocator) updateRequest(h *holder, req *service.Request, parts []*serv
 		a.arrange(h, parts, f)
 	}
 	for _, t := range slices.Clone(h.leaving) {
-		if t.keeps(h) && !a.users.precede(h, t.addr) {
+		if !t.revoked && t.keeps(h) && !a.users.precede(h, t.addr) {
 			a.takeBack(h, parts, t)
 		}
 	}
@@ -47,21 +47,25 @@ func (a *Allocator) updateRequest(h *holder, req *service.Request, parts []*serv
 // arrange puts each address of a family into the slot that it suits best. So the order of a request does not matter,
 // and a new address replaces only one that is no longer requested.
 func (a *Allocator) arrange(h *holder, parts []*service.Request, f family) {
-	if len(parts) == 1 && len(h.leases[f]) < 2 {
+	if len(parts) == 1 && len(h.slots[f]) < 2 {
 		return // as nearly always
 	}
 	left := h.wanted(f)
 	slots := make([]*allocation, len(slotsOf(parts, f)))
 	for likeness := range unrelated + 1 {
-		for i, part := range parts[:len(slots)] {
-			j := slices.IndexFunc(left, func(t *allocation) bool { return a.likeness(t, part, h) == likeness })
-			if slots[i] == nil && j >= 0 {
-				slots[i] = left[j]
-				left = slices.Delete(left, j, j+1)
+		for _, moves := range []bool{false, true} { // if equal addresses changed places, each write would cause another
+			for i, part := range parts[:len(slots)] {
+				j := slices.IndexFunc(left, func(t *allocation) bool {
+					return (moves || t == h.at(slot{f, i})) && a.likeness(t, part, h) == likeness
+				})
+				if slots[i] == nil && j >= 0 {
+					slots[i] = left[j]
+					left = slices.Delete(left, j, j+1)
+				}
 			}
 		}
 	}
-	h.leases[f] = append(slots, left...)
+	h.slots[f] = append(slots, left...)
 }
 
 // How well an address suits a part of a request, the best first.
@@ -103,14 +107,14 @@ func (a *Allocator) takeBack(h *holder, parts []*service.Request, t *allocation)
 // releaseSurplus starts to release the addresses that a request has no slot for, in each family in which it is met.
 func (a *Allocator) releaseSurplus(h *holder, parts []*service.Request) {
 	for f := range families {
-		if h == nil || len(h.leases[f]) < 2 {
+		if h == nil || len(h.slots[f]) < 2 {
 			continue // as nearly always
 		}
 		slots := slotsOf(parts, f)
 		if slices.ContainsFunc(slots, func(s slot) bool { return h.lacks(parts, s) }) {
 			continue
 		}
-		for _, t := range h.leases[f][len(slots):] {
+		for _, t := range h.slots[f][len(slots):] {
 			a.startRelease(h, t)
 		}
 	}

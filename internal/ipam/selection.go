@@ -13,6 +13,7 @@ import (
 // pick is an address to assign: one that can be shared, a specific free one, or any free one of a pool. The zero value is none.
 type pick struct {
 	pool   *pool
+	family family
 	shared *allocation
 	addr   netip.Addr // a specific free address
 	cost   int        // addresses that it adds to the namespace's quota count
@@ -72,14 +73,7 @@ func (s *selection) findPools() *service.Refusal {
 	if closed := s.whyClosed(s.req); closed != nil {
 		return closed
 	}
-	if p := s.pools.byName[s.req.Pool()]; s.part > 0 && len(s.req.Addresses) == 0 && p.source != "" {
-		return refuse(PoolNotAllowed, "requested IPAddressPool %s gets its addresses from %s, and a Service can have "+
-			"only one such address: name this pool first, and once", p.Name, p.source)
-	}
 	s.choice = s.pools.choiceOf(s.req, s.namespaces[s.req.Key.Namespace].labels)
-	if s.outcome.failed {
-		s.choice = s.pools.withoutSources(s.choice)
-	}
 	s.findCredit()
 	return nil
 }
@@ -88,7 +82,7 @@ func (s *selection) findPools() *service.Refusal {
 func (s *selection) findCredit() {
 	for f := range families {
 		t := s.current(f)
-		if t != nil && s.lacks[f] && t.pool.NamespaceQuota > 0 && !t.outdated() && !t.sharedIn(s.req.Key.Namespace, s.holder) {
+		if t != nil && s.lacks[f] && t.pool.NamespaceQuota > 0 && t.freesQuota(s.holder) {
 			s.credit[f] = t.pool
 		}
 	}
@@ -129,13 +123,16 @@ func (s *selection) gains(picks [families]pick) bool {
 // anyIn selects any free address of a pool.
 func (s *selection) anyIn(p *pool, f family) pick {
 	if s.credit[f] == p {
-		return pick{pool: p}
+		return pick{pool: p, family: f}
 	}
-	return pick{pool: p, cost: 1}
+	return pick{pool: p, family: f, cost: 1}
 }
 
-// fits reports whether the quota permits one in addition to other, the address selected for the other family.
+// fits reports whether the pool and its quota permit one in addition to other, the address selected for the other family.
 func (s *selection) fits(one, other pick) bool {
+	if one.pool.supply.refuses(s, one.family) != nil {
+		return false
+	}
 	if one.cost == 0 {
 		return true
 	}
@@ -334,7 +331,7 @@ func (s *selection) sharable(f family, other pick) (all []pick) {
 
 // share selects an address that others hold. It does not count for the quota if the namespace has it already.
 func (s *selection) share(t *allocation) pick {
-	one := pick{pool: t.pool, shared: t, cost: 1}
+	one := pick{pool: t.pool, family: t.family(), shared: t, cost: 1}
 	if t.sharedIn(s.req.Key.Namespace, nil) {
 		one.cost = 0
 	}

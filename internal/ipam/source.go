@@ -1,6 +1,7 @@
 package ipam
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -14,6 +15,57 @@ import (
 // quota as an address does. The caller reads Orders, asks the source, and passes its answer to Supply. Meanwhile the
 // Service keeps the addresses that it has. If the source fails, the caller calls Bypass.
 
+// sourceSupply is the supply of such a pool.
+type sourceSupply struct{ listSupply }
+
+func newSourceSupply(x *poolIndex, p *pool) supply {
+	p.source, p.limit = p.Source()
+	p.inForce, x.sourced = true, true
+	p.total[ipv4].SetInt64(int64(p.limit))
+	return sourceSupply{listSupply{p}}
+}
+
+// room returns how many more orders the pool accepts.
+func (p sourceSupply) room() int { return max(0, p.limit-p.taken[ipv4]-p.orders) }
+
+func (p sourceSupply) hasRoom(f family) bool { return f == ipv4 && p.room() > 0 }
+
+func (p sourceSupply) refuses(s *selection, f family) *service.Refusal {
+	switch {
+	case s.part > 0 && len(s.req.Addresses) == 0 && s.lacks[ipv4]:
+		return refuse(PoolNotAllowed, "requested IPAddressPool %s gets its addresses from %s, and a Service can have "+
+			"only one such address: name this pool first, and once", p.Name, p.source)
+	case s.outcome.failed && f == ipv4:
+		return refuse(PoolExhausted, "%s has supplied no address", p.source)
+	}
+	return nil
+}
+
+// prepare takes the address that the source has supplied, or lets the Service order one.
+func (p sourceSupply) prepare(s *selection, one *pick) *service.Refusal {
+	switch {
+	case one.shared != nil || one.addr.IsValid():
+	case p.Name == s.outcome.supplied.Pool && one.joins.Name == "":
+		one.addr = s.outcome.supplied.Addr
+	default:
+		s.order = *one
+		const format = "waiting for an IPv4 address of pool %s, which gets its addresses from %s"
+		return refuse(service.Reason(waitingFor+p.source), format, p.Name, p.source)
+	}
+	return nil
+}
+
+func (p sourceSupply) offer(f family) string {
+	return fmt.Sprintf("can get an %s address from %s", familyNames[f], p.source)
+}
+
+func (p sourceSupply) count(_ *assignments, n *Count) {
+	if familyOf(n.Family) == ipv4 {
+		n.Available.SetInt64(int64(p.room()))
+		n.Source = p.source
+	}
+}
+
 // Order is a request for one IPv4 address from the source of a pool.
 type Order struct {
 	Pool string
@@ -23,13 +75,13 @@ type Order struct {
 
 // Supplied is an address from the source of a pool, and the Services that hold it and want to keep it.
 type Supplied struct {
-	Lease
+	service.Held
 	Services []types.NamespacedName
 }
 
 // outcome is the result of an order. It is the zero value if the Service has no order, or still waits.
 type outcome struct {
-	supplied Lease
+	supplied service.Held
 	failed   bool
 }
 
@@ -61,16 +113,29 @@ func (a *Allocator) Supplied() (all []Supplied) {
 		if !t.supplied() {
 			continue
 		}
-		if holders := t.keepers(); len(holders) > 0 {
-			one := Supplied{Lease: Lease{t.addr, t.pool.Name}}
-			for _, h := range holders {
-				one.Services = append(one.Services, h.key)
-			}
-			all = append(all, one)
+		if keys := keysOf(t.keepers()); len(keys) > 0 {
+			all = append(all, Supplied{t.held(), keys})
 		}
 	}
 	slices.SortFunc(all, func(x, y Supplied) int { return x.Addr.Compare(y.Addr) })
 	return all
+}
+
+// Confirm records that the source of a pool has supplied an address, even if the pool no longer has that source. It
+// returns the Services that hold the address and want to keep it.
+func (a *Allocator) Confirm(addr netip.Addr, pool string) []types.NamespacedName {
+	t := a.allocations[addr]
+	if t == nil || t.pool.Name != pool {
+		return nil
+	}
+	t.fromSource = true
+	return keysOf(t.keepers())
+}
+
+// canSupplyAgain is false for a withdrawn address from a source, if its pool has returned with another kind.
+func (a *assignments) canSupplyAgain(last lastAddress) bool {
+	p := a.pools.home(last.addr, last.pool, false)
+	return !last.fromSource || p != nil && a.pools.owner(last.addr, p) != nil
 }
 
 // Obstacle returns why an address from a source cannot be assigned, as a clause, or an empty text.
@@ -95,7 +160,7 @@ func (a *Allocator) Supply(key types.NamespacedName, addr netip.Addr) (Result, b
 	if w == nil || w.ordered == nil || a.Obstacle(addr) != "" {
 		return Result{}, false
 	}
-	return a.allocate(w.again(), outcome{supplied: Lease{addr, w.ordered.Name}}), true
+	return a.allocate(w.again(), outcome{supplied: service.Held{Addr: addr, Pool: w.ordered.Name}}), true
 }
 
 // Bypass replaces the order of a Service by the address that it would get if no pool had a source. It returns false,
@@ -118,11 +183,12 @@ func (a *Allocator) Bypass(key types.NamespacedName) (Result, bool) {
 // them. The caller must call Allocate for them. Nothing moves if the new address has an Obstacle.
 func (a *Allocator) Replace(old, now netip.Addr) (moved []types.NamespacedName) {
 	t := a.allocations[old]
-	if t == nil || !t.supplied() || len(t.keepers()) == 0 || a.Obstacle(now) != "" {
+	if t == nil || !t.fromSource || len(t.keepers()) == 0 || a.Obstacle(now) != "" {
 		return nil
 	}
 	t.revoked = true
 	next := a.newAllocation(now, t.pool)
+	next.fromSource = true
 	for _, h := range t.keepers() {
 		s, _ := h.slotOf(t)
 		a.addHolder(next, h, s.part)
@@ -147,18 +213,14 @@ func (a *assignments) ownerOf(addr netip.Addr) *pool {
 	return a.pools.of(addr)
 }
 
-// awaited reports whether the source of a pool has to supply the selected address first.
-func (one pick) awaited() bool {
-	return one.pool != nil && one.pool.source != "" && one.shared == nil && !one.addr.IsValid()
-}
-
 // sharedOrder selects an order whose address the Service will share, or only one of within unless that is nil.
 func (s *selection) sharedOrder(f family, within *pool) (found pick) {
 	if f != ipv4 || !s.pools.sourced || s.req.Sharing.Key == "" {
 		return found
 	}
 	s.waiting.byTurn.Ascend(func(w *waiter) bool {
-		suits := w.ordered != nil && s.choice.has(w.ordered) && (within == nil || within == w.ordered)
+		suits := w.ordered != nil && s.choice.has(w.ordered) && (within == nil || within == w.ordered) &&
+			w.ordered.supply.refuses(s, f) == nil
 		if theirs := &w.request.Sharing; suits && theirs.With(&s.req.Sharing) && theirs.SamePods(&s.req.Sharing) {
 			found = pick{pool: w.ordered, joins: w.request.Key}
 		}
@@ -196,10 +258,4 @@ func (a *assignments) countOrder(w *waiter, n int) {
 	w.ordered.orders += n
 	a.namespaces.charge(w.ordered, w.request.Key.Namespace, n)
 	a.updatePool(w.ordered, ipv4)
-}
-
-// waitingFor returns the refusal of a Service that waits for the source of a pool.
-func waitingFor(p *pool) *service.Refusal {
-	const format = "waiting for an IPv4 address of pool %s, which gets its addresses from %s"
-	return refuse(service.Reason("WaitingFor"+p.source), format, p.Name, p.source)
 }

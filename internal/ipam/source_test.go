@@ -40,6 +40,9 @@ func TestServicesWaitForTheSource(t *testing.T) {
 		{"without an order", "allocate a 4", "192.0.2.50@lan"},
 		{"an address of another load balancer is no lease", "seat b 4 found=192.0.2.51", "192.0.2.51 PoolGone"},
 		{"the pool is deleted", "pools ", "a: 192.0.2.50@lan"},
+		{"a waits", "allocate a 4", "NoPools"},
+		{"the pool returns with a list", "pools lan: 192.0.2.100", ""},
+		{"a does not get an address back that nobody would renew", "serve", "a: 192.0.2.100@lan"},
 	})
 }
 
@@ -129,7 +132,7 @@ func TestRandomHistoriesWithASource(t *testing.T) {
 			"supply":  func(r *rapid.T) { a.Supply(key(service.Draw(r, "service")), addr.Draw(r, "address")) },
 			"bypass": func(r *rapid.T) {
 				k := key(service.Draw(r, "service"))
-				if got, ok := a.Bypass(k); ok && (got.Refusal != nil || got.Leases[0].Pool != "spare") {
+				if got, ok := a.Bypass(k); ok && (got.Refusal != nil || got.Addresses[0].Pool != "spare") {
 					r.Fatalf("%v gave up its order for %v", k, got)
 				}
 			},

@@ -71,11 +71,11 @@ func (a *Allocator) swappable(s swapper, at slot) bool {
 		return false // its holders are releasing it, so it may be free soon
 	}
 	has := s.at(at)
-	makesRoom := has != nil && has.pool == owner && !has.outdated() && !has.sharedIn(s.key.Namespace, s.holder)
+	makesRoom := has != nil && has.pool == owner && has.freesQuota(s.holder)
 	return makesRoom || a.namespaces.room(owner, s.key.Namespace) >= max(int(families), len(s.lacking))
 }
 
-// swap gives each Service its requested address. It is the successor, and Result.Leases contains the address only after the previous
+// swap gives each Service its requested address. It is the successor, and Result.Addresses contains the address only after the previous
 // holder has released it.
 func (a *Allocator) swap(all []swapper) {
 	for _, s := range all {

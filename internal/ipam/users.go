@@ -22,6 +22,10 @@ type User struct {
 	// Sharing is set if Herald would serve the Service if a pool contained its addresses. Other Services may share them
 	// according to these rules.
 	Sharing *service.Sharing
+	// Ports are those that it uses on the addresses, as far as they are known. They matter on the addresses of nodes.
+	Ports []service.Port
+	// Vital means that a Service has to give these ports up even if it had them first.
+	Vital bool
 	// OnRequest means that a Service can get the addresses if it requests them, or if its status shows them.
 	OnRequest bool
 	// Rival means that another Herald serves the Service, which was created at Created. Both may assign the same address at the
@@ -93,9 +97,13 @@ func (a *assignments) use(user User, addr netip.Addr) {
 	all := a.users.of[addr]
 	i, known := slices.BinarySearchFunc(all, user, func(x, y User) int { return strings.Compare(x.ID, y.ID) })
 	if known {
-		all[i] = user // Rival may have changed
+		if had := all[i]; had.Rival != user.Rival || had.Name != user.Name || !slices.Equal(had.Ports, user.Ports) {
+			a.retryPorts(slices.Concat(had.Ports, user.Ports), nil)
+		}
+		all[i] = user
 		return
 	}
+	a.retryPorts(user.Ports, nil)
 	if owner := a.pools.of(addr); len(all) == 0 && a.allocations[addr] == nil {
 		a.occupy(addr, owner)
 		if owner != nil {
@@ -106,7 +114,9 @@ func (a *assignments) use(user User, addr netip.Addr) {
 }
 
 func (a *assignments) unuse(user User, addr netip.Addr) {
-	a.users.of[addr] = slices.DeleteFunc(a.users.of[addr], func(x User) bool { return x.ID == user.ID })
+	i := slices.IndexFunc(a.users.of[addr], func(x User) bool { return x.ID == user.ID })
+	a.retryPorts(a.users.of[addr][i].Ports, nil)
+	a.users.of[addr] = slices.Delete(a.users.of[addr], i, i+1)
 	a.retryAt(addr) // if only one Service uses the address, it may be waiting for it
 	if len(a.users.of[addr]) > 0 {
 		return

@@ -61,6 +61,7 @@ type class struct {
 	choice    *choice
 	namespace string
 	lacks     [families]bool
+	first     bool // it is the first part of the request
 	all       bool // needs an address of each family
 }
 
@@ -81,7 +82,11 @@ func Before(x, y *service.Request) int {
 
 // older compares by age, then by name, so that the order is the same at each start.
 func older(x time.Time, xKey types.NamespacedName, y time.Time, yKey types.NamespacedName) int {
-	return cmp.Or(x.Compare(y), cmp.Compare(xKey.Namespace, yKey.Namespace), cmp.Compare(xKey.Name, yKey.Name))
+	return cmp.Or(x.Compare(y), compareKeys(xKey, yKey))
+}
+
+func compareKeys(x, y types.NamespacedName) int {
+	return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
 }
 
 func (w *waiting) add(x *waiter) {
@@ -127,6 +132,9 @@ func (a *Allocator) Waiting() int { return len(a.waiting.all) }
 
 // Cancel ends the wait of a Service. It keeps its addresses.
 func (a *Allocator) Cancel(key types.NamespacedName) {
+	if t := a.ports.tenants[key]; t != nil {
+		t.last = nil
+	}
 	w := a.waiting.all[key]
 	if w == nil {
 		return
@@ -170,8 +178,8 @@ func (a *Allocator) mayServe(w *waiter) bool {
 func (a *Allocator) mayFill(w *waiter, part int) bool {
 	s := a.selectFor(w, part)
 	s.choice = w.choices[part]
-	c := class{s.choice, s.req.Key.Namespace, s.lacks, s.req.AllFamilies}
-	isUsual := s.holder == nil && len(s.req.Addresses) == 0 && s.req.Sharing.Key == ""
+	c := class{s.choice, s.req.Key.Namespace, s.lacks, part == 0, s.req.AllFamilies}
+	isUsual := s.holder == nil && len(s.req.Addresses) == 0 && s.req.Sharing.Key == "" && !a.pools.particular
 	if isUsual && a.waiting.full[c] {
 		return false
 	}
@@ -200,7 +208,7 @@ func (a *Allocator) restore() {
 		for _, name := range w.request.Families {
 			for _, last := range a.memory.withdrawn(w.request.Key, familyOf(name)) {
 				t := a.allocations[last.addr]
-				if len(a.users.of[last.addr]) == 0 && (t == nil || t.admits(&w.request.Sharing)) {
+				if a.canSupplyAgain(last) && len(a.users.of[last.addr]) == 0 && (t == nil || t.admits(&w.request.Sharing)) {
 					a.seat(w.request, service.Held{Addr: last.addr, Pool: last.pool, Origin: service.Virtual})
 				}
 			}

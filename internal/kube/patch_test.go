@@ -27,6 +27,12 @@ func assigned(message string) *metav1.Condition {
 	return &metav1.Condition{Status: metav1.ConditionTrue, Reason: service.ReasonAssigned, Message: message}
 }
 
+// allocated returns a list with a condition as service.ConditionAllocated.
+func allocated(c *metav1.Condition) []metav1.Condition {
+	c.Type = service.ConditionAllocated
+	return []metav1.Condition{*c}
+}
+
 // apply returns a Service after a patch, as the API server would.
 func apply(t *testing.T, svc *corev1.Service, patch []byte) *corev1.Service {
 	t.Helper()
@@ -58,9 +64,9 @@ func TestServicePatchSetsStatusOnce(t *testing.T) {
 		sentence string
 		want     ServiceStatus
 	}{
-		{"two addresses are assigned", ServiceStatus{Addresses: []netip.Addr{a4, a6}, Pool: "lan", Allocated: assigned("both")}},
-		{"one is released and the pool changes", ServiceStatus{Addresses: []netip.Addr{a6}, Pool: "six", Allocated: assigned("one")}},
-		{"the last is released", ServiceStatus{Allocated: &metav1.Condition{Status: metav1.ConditionFalse, Reason: "PoolExhausted"}}},
+		{"two addresses are assigned", ServiceStatus{Addresses: []netip.Addr{a4, a6}, Pool: "lan", Conditions: allocated(assigned("both"))}},
+		{"one is released and the pool changes", ServiceStatus{Addresses: []netip.Addr{a6}, Pool: "six", Conditions: allocated(assigned("one"))}},
+		{"the last is released", ServiceStatus{Conditions: allocated(&metav1.Condition{Status: metav1.ConditionFalse, Reason: "PoolExhausted"})}},
 		{"all fields are removed", ServiceStatus{}},
 	} {
 		patch, err := ServicePatch(svc, step.want, now)
@@ -95,9 +101,12 @@ func TestCommandsOfTheDocumentationRemoveAllFieldsOfAService(t *testing.T) {
 	_, patch, _ := strings.Cut(commands, "--type strategic -p '")
 	patch, _, _ = strings.Cut(patch, "'")
 
-	c := assigned("any")
+	var conditions []metav1.Condition
+	for _, kind := range service.ConditionTypes {
+		conditions = append(conditions, metav1.Condition{Type: kind, Status: metav1.ConditionTrue})
+	}
 	all, err := ServicePatch(&corev1.Service{}, ServiceStatus{Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, Pool: "lan",
-		Allocated: c, Announced: c, Reachable: c, Egress: c}, now)
+		Conditions: conditions}, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +137,7 @@ func TestTransitionTimeChangesOnlyWithStatus(t *testing.T) {
 	svc := &corev1.Service{}
 	svc.Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionTrue, Reason: "x", LastTransitionTime: metav1.NewTime(then)}}
 	at := func(want *metav1.Condition) time.Time {
-		patch, err := ServicePatch(svc, ServiceStatus{Allocated: want}, now)
+		patch, err := ServicePatch(svc, ServiceStatus{Conditions: allocated(want)}, now)
 		if err != nil {
 			t.Fatal(err)
 		}

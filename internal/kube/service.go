@@ -11,6 +11,7 @@ import (
 	"heraldlb.io/herald/internal/text"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -32,28 +33,25 @@ type ServiceStatus struct {
 	Addresses []netip.Addr
 	// Pool is the value of service.AnnotationPool. If it is empty, the annotation is removed.
 	Pool string
-	// Allocated contains the status, reason and message of service.ConditionAllocated. If it is nil, the condition is removed.
-	Allocated *metav1.Condition
-	// Announced is the same for service.ConditionAnnounced.
-	Announced *metav1.Condition
-	// Reachable is the same for service.ConditionReachable.
-	Reachable *metav1.Condition
-	// Egress is the same for service.ConditionEgress.
-	Egress *metav1.Condition
-	// Leased is the same for service.ConditionLeased.
-	Leased *metav1.Condition
+	// Conditions have the type, status, reason and message. Those of service.ConditionTypes that are absent are removed.
+	Conditions []metav1.Condition
 	// OthersIngress means that another client wrote status.loadBalancer, so it stays unchanged.
 	OthersIngress bool
 	// Finalize removes service.CleanupFinalizer.
 	Finalize bool
 }
 
+// Condition returns the condition of a type, or nil.
+func (s ServiceStatus) Condition(kind string) *metav1.Condition {
+	return meta.FindStatusCondition(s.Conditions, kind)
+}
+
 // AnnotationField is the prefix of annotations in the result of Fields.
 const AnnotationField = "the annotation "
 
 // Fields returns the names and new values of the fields that a status patch changes: annotations, conditions without their
-// times, and other parts of the status.
-func Fields(patch []byte) map[string]string {
+// times, and other parts of the status. shown are the object's conditions, which a merge patch repeats without a change.
+func Fields(patch []byte, shown ...metav1.Condition) map[string]string {
 	var p struct {
 		Metadata struct{ Annotations map[string]any }
 		Status   map[string]json.RawMessage
@@ -71,10 +69,16 @@ func Fields(patch []byte) map[string]string {
 			fields["status."+name] = string(value)
 		}
 		for _, c := range conditions {
-			fields["the condition "+c.Type] = fmt.Sprint(c.Status, c.Reason, c.Message)
+			if had := meta.FindStatusCondition(shown, c.Type); had == nil || valueOf(*had) != valueOf(c) {
+				fields["the condition "+c.Type] = valueOf(c)
+			}
 		}
 	}
 	return fields
+}
+
+func valueOf(c metav1.Condition) string {
+	return fmt.Sprint(c.ObservedGeneration, c.Status, c.Reason, c.Message)
 }
 
 // ServicePatch returns the strategic merge patch for subresource status that sets svc's status to want, or nil if it is equal.
@@ -86,17 +90,9 @@ func ServicePatch(svc *corev1.Service, want ServiceStatus, now time.Time) ([]byt
 		status["loadBalancer"] = map[string]any{"ingress": ingress(want.Addresses)}
 	}
 	var conditions []any
-	for _, c := range []struct {
-		kind       string
-		have, want *metav1.Condition
-	}{
-		{service.ConditionAllocated, service.Condition(svc), want.Allocated},
-		{service.ConditionAnnounced, service.Announced(svc), want.Announced},
-		{service.ConditionReachable, service.Reachable(svc), want.Reachable},
-		{service.ConditionEgress, service.EgressCondition(svc), want.Egress},
-		{service.ConditionLeased, service.Leased(svc), want.Leased},
-	} {
-		if patch := conditionPatch(c.kind, c.have, c.want, now); patch != nil {
+	for _, kind := range service.ConditionTypes {
+		have := meta.FindStatusCondition(svc.Status.Conditions, kind)
+		if patch := conditionPatch(kind, have, want.Condition(kind), now); patch != nil {
 			conditions = append(conditions, patch)
 		}
 	}
@@ -152,13 +148,17 @@ func Edited(svc *corev1.Service) (last time.Time) {
 
 // trimService removes what the controller does not need. Of the managed fields, which use most of the memory, it keeps the
 // client that wrote the addresses and the time of the last edit. Of a Service that is not a load balancer, it keeps the name
-// and spec.externalIPs.
+// and spec.externalIPs with their ports.
 func trimService(svc *corev1.Service) *corev1.Service {
 	if svc.Spec.Type != corev1.ServiceTypeLoadBalancer && !service.Marked(svc) {
-		return &corev1.Service{
+		trimmed := &corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{Namespace: svc.Namespace, Name: svc.Name, UID: svc.UID, ResourceVersion: svc.ResourceVersion},
 			Spec:       corev1.ServiceSpec{Type: svc.Spec.Type, ExternalIPs: service.ExternalIPs(svc)},
 		}
+		if len(trimmed.Spec.ExternalIPs) > 0 {
+			trimmed.Spec.Ports = svc.Spec.Ports
+		}
+		return trimmed
 	}
 	edited := Edited(svc)
 	service.TrimManagers(svc)
@@ -233,7 +233,6 @@ func conditionPatch(kind string, have, want *metav1.Condition, now time.Time) an
 		return nil
 	}
 	next := *want
-	next.Type = kind
 	next.LastTransitionTime = metav1.NewTime(now)
 	if have != nil && have.Status == want.Status {
 		next.LastTransitionTime = have.LastTransitionTime

@@ -63,9 +63,13 @@ var PoolUnavailable = declareReasons(Problem{
 	{"PrefixUnknown", "the pool has the prefix of the nodes, and no node has reported one", checkPrefixes},
 	{"NoNodes", "the pool selects no node that has an address", ""},
 	{"ProxyUsesIPVS", proxyUsesIPVS, ""},
+	waitingForNodes,
 })
 
-const proxyUsesIPVS = "the pool has the addresses of nodes, with which kube-proxy in IPVS mode would cut nodes off"
+const proxyUsesIPVS = "the pool has the addresses of nodes, with which a service proxy that uses IPVS cuts nodes off"
+
+var waitingForNodes = reason{"WaitingForNodes", "it is not known yet whether the addresses of nodes are safe to use",
+	"start the speakers, or upgrade them. If they are ready, check the controller's permissions: heraldctl doctor"}
 
 // The problems of pools that only heraldctl finds.
 var (
@@ -73,6 +77,12 @@ var (
 		ID: "Unknown", Check: CheckPools, Severity: Warning,
 		Meaning: "the controller has not processed the pool yet",
 		Remedy:  "check that a controller is ready and has its permissions: heraldctl doctor",
+	})
+	CiliumOnNodes = declare(Problem{
+		ID: "CiliumOnNodes", Check: CheckPools, Severity: Note,
+		Meaning: "Cilium replaces kube-proxy, and its version 1.19 drops all other ports of a Service's address. " +
+			"On the address of a node, that includes SSH",
+		Remedy: "try the pool on one node whose console you can reach, with spec.nodes.selectors, or use another pool",
 	})
 	AddressUsed = declare(Problem{
 		ID: "AddressUsed", Check: CheckPools, Severity: Warning,

@@ -32,7 +32,7 @@ func TestEachProblemIsDeclaredOnceAndInFull(t *testing.T) {
 func TestEachReasonInTheCodeIsDeclared(t *testing.T) {
 	noProblem := []string{"PoolGone", "ExtraAddress"} // why an address is released
 	for file, constant := range map[string]string{
-		"../ipam/refusal.go":           `service\.Reason = "(\w+)"`,
+		"../ipam/reasons.go":           `service\.Reason = "(\w+)"`,
 		"../service/refusal.go":        ` Reason = "(\w+)"`,
 		"../config/problem.go":         `\tReason\w+ += "(\w+)"`,
 		"../../api/v1beta1/speaker.go": `Omitted otherwise\.\n\tSpeaker\w+ = "(\w+)"`,

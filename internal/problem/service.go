@@ -58,9 +58,10 @@ var Unassigned = declareReasons(Problem{
 			`kubectl -n NAMESPACE patch service NAME --subresource=status --type=merge ` +
 			`-p '{"status":{"loadBalancer":null}}'`},
 	{"PortNotAllowed", "the pool has the addresses of nodes, and does not allow a port of the Service", ""},
-	{"PortInUse", "another Service has a port of the Service on the addresses of nodes", ""},
+	{"PortInUse", "another Service or the API server has a port of the Service on the addresses of nodes", ""},
 	{"NoNodes", "the pool selects no node that has an address for the Service", ""},
 	{"ProxyUsesIPVS", proxyUsesIPVS, ""},
+	waitingForNodes,
 	{"NamespaceUnknown", "pools select namespaces by labels, and the controller has not read this namespace yet", ""},
 	{string(service.InvalidAddress), "a requested address is invalid", ""},
 	{string(service.TooManyAddresses), "the Service requests more than 16 addresses", ""},

@@ -17,11 +17,11 @@ type Lease struct {
 // Leases are the current reports about DHCP leases, by MAC address.
 type Leases map[string][]Lease
 
-// LeasesOf returns the reports of the speakers whose state is Current.
-func LeasesOf(all []*v1beta1.Speaker, states map[string]State) Leases {
+// Leases returns the reports of the speakers whose state is Current.
+func (all Speakers) Leases() Leases {
 	out := Leases{}
-	for _, s := range all {
-		if states[s.Name] != Current {
+	for _, s := range all.objects {
+		if all.States[s.Name] != Current {
 			continue
 		}
 		for _, r := range s.Status.Leases {

@@ -32,7 +32,8 @@ func TestWhichReportAboutALeaseCounts(t *testing.T) {
 			s.Name, s.ResourceVersion = "n"+strconv.Itoa(i+1), strconv.Itoa(9+i)
 			speakers = append(speakers, s)
 		}
-		got, _ := LeasesOf(speakers, map[string]State{"n1": Current, "n2": Current}).About(mac, c.address)
+		all := Speakers{objects: speakers, States: map[string]State{"n1": Current, "n2": Current}}
+		got, _ := all.Leases().About(mac, c.address)
 		if got.Node != c.want {
 			t.Errorf("%s: the report of %q counts, want %q", c.name, got.Node, c.want)
 		}

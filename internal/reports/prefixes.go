@@ -47,6 +47,22 @@ type NodePrefix struct {
 	Deprecated bool // the node does not use it for new connections
 }
 
+// Prefixes returns the prefixes that the speakers of these nodes report. A node that is off does not count: it would
+// vote for an old prefix for as long as its Node exists.
+func (all Speakers) Prefixes(nodes []*corev1.Node) map[string]NodePrefixes {
+	speakers := map[string]*v1beta1.Speaker{}
+	for _, s := range all.present() {
+		speakers[s.Name] = s
+	}
+	out := map[string]NodePrefixes{}
+	for _, n := range nodes {
+		if s := speakers[n.Name]; s != nil {
+			out[n.Name] = PrefixesOf(s, n)
+		}
+	}
+	return out
+}
+
 // PrefixesOf returns the prefixes that the speaker of a node reports, except those of the node's pods.
 func PrefixesOf(s *v1beta1.Speaker, node *corev1.Node) NodePrefixes {
 	out := NodePrefixes{Labels: node.Labels}

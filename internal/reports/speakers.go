@@ -29,6 +29,13 @@ type Speakers struct {
 	Unseen map[string]bool
 	// Unreachable are the nodes that do not answer any other node, with the nodes whose speakers report it.
 	Unreachable map[string][]string
+
+	objects []*v1beta1.Speaker
+}
+
+// present returns the Speakers that are not Gone.
+func (all Speakers) present() []*v1beta1.Speaker {
+	return slices.DeleteFunc(slices.Clone(all.objects), func(s *v1beta1.Speaker) bool { return all.States[s.Name] == Gone })
 }
 
 // maxMissing is the maximum number of missing nodes that a speaker reports.
@@ -41,7 +48,7 @@ const maxMissing = 100
 func SpeakersOf(all []*v1beta1.Speaker, ready func(node string) bool, notAnswering ...string) Speakers {
 	hung := hanging(all, notAnswering)
 	all = withoutRefuted(all, hung)
-	out := Speakers{States: map[string]State{}, Unseen: unseen(all)}
+	out := Speakers{States: map[string]State{}, Unseen: unseen(all), objects: all}
 	maps.Copy(out.Unseen, hung)
 	out.Unreachable = unreachable(all, out.Unseen)
 	var announcing, witnesses []*v1beta1.Speaker

@@ -25,6 +25,14 @@ const (
 	OnNode
 )
 
+// WhyLost returns the usual reason why a Service loses such an address, as the rest of a sentence about the address.
+func (o Origin) WhyLost() string {
+	if o == OnNode {
+		return "is removed: its node no longer serves the Service"
+	}
+	return "is released: the Service no longer requests it"
+}
+
 // Held is an address of a Service, and the pool that it was assigned from, if any.
 type Held struct {
 	Addr   netip.Addr

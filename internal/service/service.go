@@ -35,6 +35,9 @@ const AnnotationEgress = "heraldlb.io/egress"
 // AnnotationTry is "false" for a Service whose ports other nodes must not try, for example because its NetworkPolicies admit clients and no nodes.
 const AnnotationTry = "heraldlb.io/try"
 
+// ConditionTypes are the types of all conditions that Herald writes to Services.
+var ConditionTypes = []string{ConditionAllocated, ConditionAnnounced, ConditionReachable, ConditionEgress, ConditionLeased}
+
 // ConditionAllocated is the type of the condition with the Service's addresses, or with the reason why it lacks some.
 const ConditionAllocated = "heraldlb.io/Allocated"
 

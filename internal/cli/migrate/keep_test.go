@@ -151,7 +151,7 @@ func allocate(c Cluster) map[types.NamespacedName]Assignment {
 	for _, req := range requests {
 		result := allocator.Allocate(req)
 		one := Assignment{Refusal: result.Refusal}
-		for _, lease := range result.Leases {
+		for _, lease := range result.Addresses {
 			one.Addresses = append(one.Addresses, lease.Addr)
 		}
 		all[req.Key] = one

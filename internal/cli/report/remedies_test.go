@@ -142,6 +142,13 @@ func TestServicesGetAnAddressWhenUsersFollowTheAdvice(t *testing.T) {
 			"request another address":                   func(u *unserved) { u.request(service.AnnotationAddresses, "192.0.2.30") },
 			"or change the address of its current user": func(u *unserved) { u.Nodes[0].Status.Addresses[0].Address = "192.0.2.11" },
 		}},
+		"WaitingForNodes": {func(u *unserved) {
+			*u.pool() = v1beta1.IPAddressPoolSpec{Nodes: &v1beta1.PoolNodes{Ports: []string{"80"}}}
+			u.Nodes[0].Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+			u.Speakers = []v1beta1.Speaker{{ObjectMeta: u.Nodes[0].ObjectMeta}}
+		}, advice{
+			"start the speakers, or upgrade them": func(u *unserved) { u.Speakers[0].Status.ServiceProxy = v1beta1.ProxyOther },
+		}},
 		"ServedByOther": {func(u *unserved) {
 			u.web().Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "203.0.113.1"}}
 		}, advice{

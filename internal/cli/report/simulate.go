@@ -15,7 +15,6 @@ import (
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/controller"
-	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner"
 	"heraldlb.io/herald/internal/planner/owner"
@@ -309,21 +308,16 @@ func readdress(services map[types.NamespacedName]cluster.Service, now, then cont
 			r.Why = refusal.Message
 		}
 		changes = append(changes, r)
-		svc.Held = nil
-		for _, l := range is {
-			if !then.OnNodes(key) {
-				svc.Held = append(svc.Held, service.Held{Addr: l.Addr, Pool: l.Pool, Origin: service.Virtual})
-			}
-		}
+		svc.Held = is.From(service.Virtual)
 		services[key] = svc
 	}
 	slices.SortFunc(changes, func(x, y Readdressing) int { return cmp.Compare(x.Service, y.Service) })
 	return changes
 }
 
-func addresses(leases []ipam.Lease) (out []string) {
-	for _, l := range leases {
-		out = append(out, l.Addr.String())
+func addresses(all service.Addresses) (out []string) {
+	for _, h := range all {
+		out = append(out, h.Addr.String())
 	}
 	return out
 }

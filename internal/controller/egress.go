@@ -3,11 +3,11 @@ package controller
 import (
 	"fmt"
 	"maps"
-	"reflect"
+	"net/netip"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/reports"
@@ -15,27 +15,26 @@ import (
 	"heraldlb.io/herald/internal/text"
 )
 
-// updateEgress updates service.ConditionEgress of all Services, from what speakers report about their pods.
-func (c *Controller) updateEgress() {
-	if c.speakers == nil || !c.assigning || !c.speakers.synced() {
-		return
+// egressPart derives service.ConditionEgress from what speakers report about the pods of Services.
+type egressPart struct {
+	basePart
+	conditions conditionSet
+}
+
+func newEgressPart(base basePart) *egressPart {
+	return &egressPart{base, conditionSet{kind: service.ConditionEgress}}
+}
+
+func (p *egressPart) update(f *facts) time.Duration {
+	if f.acting {
+		nodes := f.speakers.Egress()
+		p.conditions.update(p.state, func(e *serviceState) *metav1.Condition { return egressCondition(e, nodes[e.key]) })
 	}
-	reports := map[types.NamespacedName]map[string][]string{} // the nodes by problem
-	for _, speaker := range c.speakers.all() {
-		for _, r := range speaker.Status.Egress {
-			key := types.NamespacedName{Namespace: r.Namespace, Name: r.Name}
-			if reports[key] == nil {
-				reports[key] = map[string][]string{}
-			}
-			reports[key][r.Problem] = append(reports[key][r.Problem], speaker.Name)
-		}
-	}
-	for key, e := range c.state.services {
-		if next := egressCondition(e, reports[key]); !reflect.DeepEqual(next, e.egress) {
-			e.egress = next
-			c.state.markChanged(key)
-		}
-	}
+	return 0
+}
+
+func (p *egressPart) condition(e *serviceState) *metav1.Condition {
+	return p.conditions.get(p.state, e)
 }
 
 // egressCondition returns the condition of a Service, or nil if its pods do not use its addresses. nodes has the nodes with pods by problem.
@@ -46,7 +45,8 @@ func egressCondition(e *serviceState, nodes map[string][]string) *metav1.Conditi
 		c.Reason, c.Message = string(refusal.Reason), text.Sentence(refusal.Message)
 		return c
 	}
-	if e.nodePool != "" && (policy == v1beta1.EgressPreferred || policy == v1beta1.EgressRequired) {
+	requested := policy == v1beta1.EgressPreferred || policy == v1beta1.EgressRequired
+	if requested && len(e.addresses) > 0 && len(sourcesOf(e)) == 0 {
 		c.Reason = service.ReasonEgressIncomplete
 		c.Message = "Egress does not cover the addresses of nodes: request another pool, or remove " + service.AnnotationEgress
 		return c
@@ -65,6 +65,16 @@ func egressCondition(e *serviceState, nodes map[string][]string) *metav1.Conditi
 		return c
 	}
 	c.Status, c.Reason = metav1.ConditionTrue, service.ReasonEgress
-	c.Message = "Connections of the pods out of the cluster come from " + text.Join(addrsOf(e.leases), " and ")
+	c.Message = "Connections of the pods out of the cluster come from " + text.Join(sourcesOf(e), " and ")
 	return c
+}
+
+// sourcesOf returns the addresses that the pods of a Service use: the first virtual one of each family.
+func sourcesOf(e *serviceState) (sources []netip.Addr) {
+	for _, h := range e.addresses.From(service.Virtual) {
+		if !slices.ContainsFunc(sources, func(addr netip.Addr) bool { return addr.Is4() == h.Addr.Is4() }) {
+			sources = append(sources, h.Addr)
+		}
+	}
+	return sources
 }

@@ -103,17 +103,20 @@ func (s standby) addressesExcept(nodes []string) map[netip.Addr]bool {
 	return all
 }
 
-// keepLiveNodes removes the addresses of nodes that are not alive from a Service, unless a family would have none left.
-// The next leader updates the conditions, and records the event.
+// keepLiveNodes removes the addresses of nodes that are not alive from a Service, unless it would have none left of
+// a pool and family. The next leader updates the conditions, and records the event.
 func (s standby) keepLiveNodes(ctx context.Context, svc *corev1.Service, alive map[netip.Addr]bool) error {
-	listed := recorded(svc).Addresses.From(service.OnNode)
-	if len(listed) == 0 || len(service.AddressesOf(svc).From(service.Virtual, service.Foreign)) > 0 || !service.OfClass(svc, s.class) {
+	listed := service.AddressesOf(svc)
+	if len(listed.From(service.OnNode)) == 0 || len(listed.Assigned()) < len(svc.Status.LoadBalancer.Ingress) ||
+		!service.OfClass(svc, s.class) {
 		return nil
 	}
 	var kept []netip.Addr
 	for _, h := range listed {
-		replaces := func(other service.Held) bool { return alive[other.Addr] && other.Addr.Is4() == h.Addr.Is4() }
-		if alive[h.Addr] || !slices.ContainsFunc(listed, replaces) {
+		replaces := func(other service.Held) bool {
+			return alive[other.Addr] && other.Pool == h.Pool && other.Addr.Is4() == h.Addr.Is4()
+		}
+		if h.Origin != service.OnNode || alive[h.Addr] || !slices.ContainsFunc(listed, replaces) {
 			kept = append(kept, h.Addr)
 		}
 	}
