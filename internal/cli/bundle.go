@@ -104,7 +104,7 @@ func (a *app) collect(ctx context.Context) ([]entry, error) {
 		name  string
 		value any
 	}{
-		{"doctor.yaml", report.Diagnose(s)}, {"status.yaml", report.StatusOf(s)}, {"announcements.yaml", report.Announcements(s, report.Filter{})},
+		{"doctor.yaml", report.Diagnose(s)}, {"status.yaml", report.StatusOf(s)}, {"announcements.yaml", report.WithNodes(s, report.Filter{})},
 		{"configuration.yaml", s.Resources}, {"speakers.yaml", s.Speakers}, {"announcementslices.yaml", s.AnnouncementSlices},
 		{"services.yaml", s.Services}, {"endpointslices.yaml", s.EndpointSlices}, {"nodes.yaml", s.Nodes},
 		{"events.yaml", report.Events(s, "", false)}, {"deployment.yaml", s.Deployment}, {"daemonset.yaml", s.DaemonSet}, {"pods.yaml", s.Pods},

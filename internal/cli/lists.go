@@ -150,7 +150,7 @@ func (a *app) announcements() *cobra.Command {
 	var node, service, ip string
 	var cmd *cobra.Command
 	cmd = a.namespaced(a.list("announcements", "List the addresses and the nodes that announce them", "heraldctl announcements --service default/web",
-		want{needed: []part{announcementSlices}, useful: []part{speakers, speakerProbes}},
+		want{needed: []part{announcementSlices}, useful: []part{speakers, speakerProbes, nodeAddresses}},
 		func(s *report.Snapshot) error {
 			f := report.Filter{Node: node}
 			var err error
@@ -166,7 +166,7 @@ func (a *app) announcements() *cobra.Command {
 					return usageError{fmt.Errorf("--ip=%s: must be an IP address", ip)}
 				}
 			}
-			all := report.Announcements(s, f)
+			all := report.WithNodes(s, f)
 			if f.Service != "" && len(all) == 0 {
 				if err := a.checkService(cmd.Context(), f.Service); err != nil {
 					return err

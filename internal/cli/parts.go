@@ -111,6 +111,14 @@ var (
 	namespaces = listPart("Namespaces", core, "namespaces", "", func(s *report.Snapshot, all []corev1.Namespace) { s.Namespaces = all })
 	events     = listPart("Events", eventsAPI, "events", "", func(s *report.Snapshot, all []eventsv1.Event) { s.Events = all })
 
+	// nodeAddresses are the Services, and the Nodes if one of them has addresses of nodes. Without the permissions, these
+	// addresses are omitted.
+	nodeAddresses = part{name: services.name, read: func(ctx context.Context, r *reader) error {
+		if services.read(ctx, r) == nil && report.UsesNodes(r.out) {
+			_ = nodes.read(ctx, r)
+		}
+		return nil
+	}}
 	apiServers = part{name: "the API server's certificate", read: func(ctx context.Context, r *reader) (err error) {
 		r.out.APIServers, err = r.APIServerAddresses(ctx)
 		return err

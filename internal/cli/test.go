@@ -69,8 +69,7 @@ func tryAddresses(ctx context.Context, a *app, args []string, timeout time.Durat
 		}
 	}
 	if len(addrs) == 0 {
-		return errors.New("none of these Services has an address that Herald announces, " +
-			"and it does not try those of nodes: see heraldctl status")
+		return errors.New("none of these Services has an address: see heraldctl status")
 	}
 	slices.SortFunc(addrs, netip.Addr.Compare)
 	addrs = slices.Compact(addrs)

@@ -141,11 +141,8 @@ func (b loadBalancer) key() types.NamespacedName {
 }
 
 // held returns the addresses in the Service's status.
-func (b loadBalancer) held() (out []netip.Addr) {
-	for _, h := range service.AddressesOf(b.Service).From(service.Virtual, service.Foreign) {
-		out = append(out, h.Addr)
-	}
-	return out
+func (b loadBalancer) held() []netip.Addr {
+	return service.AddressesOf(b.Service).From(service.Virtual, service.Foreign).Addrs()
 }
 
 // otherClass returns the Service's class if Herald does not serve it by default.

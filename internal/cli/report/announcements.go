@@ -229,6 +229,11 @@ type Filter struct {
 	IP      netip.Addr
 }
 
+func (f Filter) selects(a Announcement) bool {
+	ofNode := f.Node == "" || a.Node == f.Node && a.Role != v1beta1.RoleNone
+	return ofNode && (f.Service == "" || a.Service == f.Service) && (!f.IP.IsValid() || a.source.Addr == f.IP)
+}
+
 // Announcements returns which node announces which address. Addresses that no node announces have Role None.
 func Announcements(s *Snapshot, f Filter) []Announcement {
 	if f == (Filter{}) {
@@ -236,7 +241,7 @@ func Announcements(s *Snapshot, f Filter) []Announcement {
 	}
 	out := []Announcement{}
 	for _, a := range announcements(s) {
-		if (f.Service == "" || a.Service == f.Service) && (!f.IP.IsValid() || a.source.Addr == f.IP) && (f.Node == "" || a.Node == f.Node && a.Role != v1beta1.RoleNone) {
+		if f.selects(a) {
 			out = append(out, a)
 		}
 	}
@@ -254,6 +259,8 @@ func AnnouncementTable(now time.Time, all []Announcement) Table {
 			role.Tone = Warn
 		case a.withoutSession():
 			role.Tone, via = Warn, Cell{"no session", Warn}
+		case a.Protocol == "":
+			via.Text = "the node itself"
 		}
 		t.add(a.Address, a.Service, node, role, a.Protocol, via, Age(now, a.Since), Stamp(a.Since), a.Message)
 	}

@@ -69,14 +69,14 @@ func Explain(s *Snapshot, svc *corev1.Service) Explanation {
 		e.fail("Request", p.Meaning+": "+list(svc.Spec.LoadBalancerSourceRanges), e.remedy(p))
 	}
 	if e.class() && e.request() {
-		held := service.AddressesOf(svc).From(service.Virtual, service.Foreign)
+		held := service.AddressesOf(svc)
 		addressed := e.address(held)
 		if e.lease(); addressed {
 			e.endpoints()
-			e.announcement(held)
-		} else if onNodes := service.AddressesOf(svc).From(service.OnNode); len(onNodes) > 0 {
-			e.endpoints()
-			e.onNodes(onNodes)
+			if announced := held.From(service.Virtual, service.Foreign); len(announced) > 0 {
+				e.announcement(announced)
+			}
+			e.onNodes(held.From(service.OnNode))
 		}
 		e.egress()
 	}

@@ -117,7 +117,8 @@ var rules = []func(*Snapshot, *Status) []Finding{
 	kubernetesVersion, missingCRDs, missingRights, controllerProblems, podProblems, versionSkew, observingPrograms,
 	otherLoadBalancers, assigningPlugins, excludedNodes,
 	unreadySpeakers, brokenServicePaths, nodeProblems, addressConflicts, kernelAnswers, brokenSessions,
-	invalidConfiguration, emptyPools, usedAddresses, waitingServices, ignoredAnnotations, egressProblems,
+	invalidConfiguration, emptyPools, usedAddresses, poolsWithCilium,
+	waitingServices, ignoredAnnotations, egressProblems,
 }
 
 // findings applies all rules.

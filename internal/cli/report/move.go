@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
@@ -31,7 +30,9 @@ func Relocations(s *Snapshot, addrs []netip.Addr, to string) []Relocation {
 	out := make([]Relocation, len(addrs))
 	for i, addr := range addrs {
 		r := Relocation{Address: addr, Services: Holders(s, addr), From: scene.Claims[addr], To: to}
-		if reason := scene.Stays(addr, to); reason != election.Fit {
+		if nodes := s.nodesWith(addr); len(nodes) > 0 && r.From == "" {
+			r.Obstacle = "it is an address of node " + nodes[0] + ", and cannot move"
+		} else if reason := scene.Stays(addr, to); reason != election.Fit {
 			r.Obstacle = fmt.Sprintf("%s (%s)", owner.Because(reason), reason)
 		}
 		out[i] = r
@@ -43,7 +44,7 @@ func Relocations(s *Snapshot, addrs []netip.Addr, to string) []Relocation {
 func Holders(s *Snapshot, addr netip.Addr) (names []string) {
 	for i := range s.Services {
 		svc := &s.Services[i]
-		if slices.ContainsFunc(service.AddressesOf(svc).From(service.Virtual, service.Foreign), func(h service.Held) bool { return h.Addr == addr }) {
+		if service.AddressesOf(svc).Has(addr) {
 			names = append(names, svc.Namespace+"/"+svc.Name)
 		}
 	}

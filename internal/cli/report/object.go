@@ -60,7 +60,7 @@ func ObjectOf(s *Snapshot, kind, name string) Object {
 		of := map[holding]bool{}
 		for i := range s.Services {
 			svc := &s.Services[i]
-			for _, held := range service.AddressesOf(svc).From(service.Virtual, service.Foreign) {
+			for _, held := range service.AddressesOf(svc) {
 				of[holding{svc.Namespace + "/" + svc.Name, held.Addr}] = held.Pool == name
 			}
 		}
@@ -70,7 +70,7 @@ func ObjectOf(s *Snapshot, kind, name string) Object {
 		o.State, o.Table = state, PeerTable(s.Now, state)
 		concerns = func(a Announcement) bool { return a.Protocol == v1beta1.ProtocolBGP && slices.Contains(a.Via, name) }
 	}
-	o.Announcements = keep(Announcements(s, Filter{}), concerns)
+	o.Announcements = keep(WithNodes(s, Filter{}), concerns)
 	st := StatusOf(s)
 	about := func(f Finding) bool {
 		return f.Object == o.Object || kind == KindNode && f.node == name

@@ -109,7 +109,7 @@ func addressConflicts(s *Snapshot, _ *Status) (out []Finding) {
 // poolOfHolder returns the pool from which a Service has an address, or an empty text.
 func poolOfHolder(s *Snapshot, addr netip.Addr) string {
 	for i := range s.Services {
-		for _, h := range service.AddressesOf(&s.Services[i]).From(service.Virtual, service.Foreign) {
+		for _, h := range service.AddressesOf(&s.Services[i]) {
 			if h.Addr == addr {
 				return h.Pool
 			}

@@ -47,15 +47,15 @@ func (c *counter) count(svc *corev1.Service) {
 	c.Services.Total++
 	name, before := serviceObject(svc).key(), len(c.waiting)
 	held := c.addresses(svc)
-	if len(service.AddressesOf(svc).From(service.OnNode)) > 0 {
-		c.countOnNodes(svc)
-		return
-	}
 	if !c.observes && lacksLease(svc) {
 		c.wait(leaseFinding(svc))
 	}
+	unserved := c.unservedOnNodes(svc, held)
 	announced, works, reached := 0, 0, 0 // addresses
 	for _, h := range held {
+		if h.Origin == service.OnNode && unserved {
+			continue
+		}
 		if f := c.unannounced(svc, h); f != nil {
 			c.wait(*f)
 			continue
@@ -77,7 +77,7 @@ func (c *counter) count(svc *corev1.Service) {
 			c.wait(limitOf(svc, h.Addr, r))
 		}
 	}
-	if announced > 0 && announced == len(held) && !c.unread {
+	if announced > 0 && announced == len(held) && (!c.unread || len(held.From(service.OnNode)) == len(held)) {
 		c.Services.Announced++
 	}
 	if reached > 0 && reached == len(held) {
@@ -97,10 +97,10 @@ func (c *counter) wait(f Finding) {
 }
 
 // addresses returns the addresses of a Service, and records why it lacks some.
-func (c *counter) addresses(svc *corev1.Service) []service.Held {
+func (c *counter) addresses(svc *corev1.Service) service.Addresses {
 	switch allocated := service.Condition(svc); {
 	case c.observes:
-		held := service.AddressesOf(svc).From(service.Virtual, service.Foreign)
+		held := service.AddressesOf(svc)
 		if len(held) > 0 {
 			c.Services.Addressed++
 		}
@@ -119,7 +119,7 @@ func (c *counter) addresses(svc *corev1.Service) []service.Held {
 	default:
 		c.Services.Addressed++
 	}
-	return service.AddressesOf(svc).From(service.Virtual)
+	return service.AddressesOf(svc).Assigned()
 }
 
 // leaseFinding returns why the DHCP server does not grant or renew the lease of a Service. It is an error only if the
@@ -127,7 +127,7 @@ func (c *counter) addresses(svc *corev1.Service) []service.Held {
 func leaseFinding(svc *corev1.Service) Finding {
 	leased := service.Leased(svc)
 	p := problem.NotLeased.Of(leased.Reason)
-	if len(service.AddressesOf(svc).From(service.Virtual)) == 0 {
+	if len(service.AddressesOf(svc).Assigned()) == 0 {
 		p.Severity, p.Affects = problem.Error, problem.TheService
 	}
 	f := found(p, serviceObject(svc), strings.TrimSuffix(leased.Message, ": "+p.Remedy))
@@ -142,7 +142,7 @@ func lacksLease(svc *corev1.Service) bool {
 // unannounced returns why an address is not announced, or nil if it is. If the controllers only observe, it is enough
 // that a node would announce it.
 func (c *counter) unannounced(svc *corev1.Service, h service.Held) *Finding {
-	if c.unread {
+	if c.unread || h.Origin == service.OnNode {
 		return nil
 	}
 	o := serviceObject(svc)

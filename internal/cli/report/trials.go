@@ -37,24 +37,16 @@ func (t Trial) Failed() bool {
 }
 
 // AddressesOf returns the addresses of a Service that Herald assigned; with an empty name, those of all Services.
-// Herald's Services without an address of their own cannot be tried, so it returns their result.
+// Herald's Services without an address cannot be tried, so it returns their result.
 func AddressesOf(s *Snapshot, name string) (addrs []netip.Addr, waiting []Trial) {
 	for i := range s.Services {
 		svc := &s.Services[i]
-		key, given := serviceObject(svc).key(), service.AddressesOf(svc).From(service.Virtual)
+		key, given := serviceObject(svc).key(), service.AddressesOf(svc).Assigned()
 		if name != "" && name != key {
 			continue
 		}
-		for _, h := range given {
-			addrs = append(addrs, h.Addr)
-		}
-		onNodes := service.AddressesOf(svc).From(service.OnNode)
-		for _, h := range onNodes {
-			waiting = append(waiting, Trial{
-				Service: key, Address: h.Addr.String(), Result: v1beta1.ResultSkipped, Reason: ofNode, Nodes: []string{},
-			})
-		}
-		if len(given)+len(onNodes) == 0 && service.OfClass(svc, s.Class) {
+		addrs = append(addrs, given.Addrs()...)
+		if len(given) == 0 && service.OfClass(svc, s.Class) {
 			waiting = append(waiting, Trial{Service: key, Result: noAddress, Nodes: []string{}})
 		}
 	}
@@ -78,16 +70,13 @@ const (
 	noAddress   v1beta1.AttemptResult = "NoAddress"
 )
 
-// ofNode is why an address is not tried that belongs to a node.
-const ofNode v1beta1.AttemptReason = "AddressOfNode"
-
 // Trials returns the answers to a request that ends at this time. It includes the nodes that have not answered.
 func Trials(s *Snapshot, until time.Time, addrs []netip.Addr) (out []Trial) {
 	id, testers := until.UTC().Format(time.RFC3339), Testers(s)
 	answers := map[holding]map[string]v1beta1.Attempt{} // by node
 	for i := range s.Services {
 		svc := &s.Services[i]
-		for _, given := range service.AddressesOf(svc).From(service.Virtual) {
+		for _, given := range service.AddressesOf(svc).Assigned() {
 			if !slices.Contains(addrs, given.Addr) {
 				continue
 			}
@@ -164,7 +153,6 @@ var trialTexts = map[v1beta1.AttemptResult]string{
 
 // reasonTexts replace trialTexts if a result has a reason.
 var reasonTexts = map[v1beta1.AttemptReason]string{
-	ofNode:                      "not tried: it is the address of a node",
 	v1beta1.AttemptOwner:        "not tried: announced from here",
 	v1beta1.AttemptNotAnnounced: "not announced: see heraldctl status",
 	v1beta1.AttemptOtherNetwork: "not tried: no subnet in common with the owner on the network where it is announced",

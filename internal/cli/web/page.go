@@ -174,7 +174,7 @@ func healthy(known bool) string {
 func contentOf(s *report.Snapshot, v View) content {
 	c := content{View: v, Now: s.Now, Status: report.StatusOf(s)}
 	c.Unread = report.Together(c.Status.Unread)
-	all := slices.Concat(report.Announcements(s, report.Filter{}), report.OnNodes(s))
+	all := report.WithNodes(s, report.Filter{})
 	owns, routes := map[string][]report.Announcement{}, map[string]int{}
 	search := strings.ToLower(v.Search)
 	c.addWaiting(all, search)
