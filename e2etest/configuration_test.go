@@ -12,11 +12,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/app"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/config"
 )
 
@@ -137,28 +137,49 @@ func TestPoolInUseIsNotDeleted(t *testing.T) {
 	}
 }
 
-func TestEditTakesNoPortFromSSH(t *testing.T) {
+func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 	needsContainers(t, "admission policies")
-	apply(t, poolManifest("on-nodes", `nodes: {ports: ["1-9999"]}`))
-	onNodes := app.Service{
-		Name: "on-nodes", Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": "on-nodes"},
+	apply(t, poolManifest("on-nodes", `nodes: {ports: [80, 443, 2000-9999]}`))
+	apply(t, dualStackPool("beside-nodes", 239))
+	for _, svc := range []struct {
+		name, pools, app string
+		port             int
+	}{{"on-nodes", "on-nodes", "a", 80}, {"same-pods", "on-nodes", "a", 2001}, {"mixed", "on-nodes,beside-nodes", "b", 2002}} {
+		apply(t, fmt.Appendf(nil, `---
+{apiVersion: v1, kind: Service, metadata: {name: %s, namespace: default, annotations: {heraldlb.io/address-pool: %q}},
+ spec: {type: LoadBalancer, selector: {app: %s}, ports: [{name: first, port: %d}]}}`, svc.name, svc.pools, svc.app, svc.port))
 	}
-	apply(t, onNodes.Manifest())
-	reachable(t, "client", cluster.Host("n1").IPv4)
 	elsewhere := service(t, app.Service{Name: "elsewhere"})
-	addPort := func(name string, port int) error {
-		patch := fmt.Appendf(nil, `{"spec": {"ports": [{"name": "added", "port": %d}]}}`, port)
-		dryRun := metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}}
-		_, err := kube.CoreV1().Services("default").Patch(t.Context(), name, types.StrategicMergePatchType, patch, dryRun)
-		return err
+	addPort := func(name string, port int) []string {
+		return []string{"service", name, "--patch", fmt.Sprintf(`{"spec": {"ports": [{"name": "added", "port": %d}]}}`, port)}
 	}
-	if err := addPort(onNodes.Name, 22); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "needs port 22") {
-		t.Errorf("add port 22 on the addresses of nodes: %v, want Forbidden", err)
+	setPorts := func(ports, release string) []string {
+		const patch = `{"metadata": {"annotations": {"heraldlb.io/allow-release": %q}}, "spec": {"nodes": {"ports": [%s]}}}`
+		return []string{"ipaddresspool", "on-nodes", "--type=merge", "--patch", fmt.Sprintf(patch, release, ports)}
 	}
-	if err := addPort(onNodes.Name, 2222); err != nil {
-		t.Errorf("add another port: %v", err)
-	}
-	if err := addPort(elsewhere.Name, 22); err != nil {
-		t.Errorf("add port 22 on an address of the Service's own: %v", err)
+	for _, c := range []struct {
+		edit    []string
+		refusal string
+	}{
+		{addPort("on-nodes", 6443), "needs port 6443"},
+		{addPort("mixed", 9443), "needs port 9443"},
+		{addPort("on-nodes", 1883), "port 1883 is not in spec.nodes.ports of pool on-nodes"},
+		{addPort("on-nodes", 2002), "Service default/mixed uses port 2002"},
+		{addPort("mixed", 2001), "Service default/same-pods uses port 2001"},
+		{setPorts(`443, "2000-2999"`, "false"), "Service default/on-nodes has port 80"},
+		// The policies are in force now, so these cannot pass by chance.
+		{addPort("on-nodes", 443), ""},
+		{addPort("on-nodes", 2001), ""},
+		{addPort(elsewhere.Name, 22), ""},
+		{setPorts(`80, "2000-2999"`, "false"), ""},
+		{setPorts("443", "true"), ""},
+	} {
+		wait.Within(t, time.Minute, func(ctx context.Context) error { // the API server finds a new CRD within 30 s
+			out, err := cluster.Kubectl(ctx, append([]string{"patch", "--dry-run=server"}, c.edit...)...)
+			if answer := fmt.Sprint(string(out), err); (err == nil) != (c.refusal == "") || !strings.Contains(answer, c.refusal) {
+				return fmt.Errorf("%v: %s, want the refusal %q", c.edit, answer, c.refusal)
+			}
+			return nil
+		})
 	}
 }

@@ -265,16 +265,20 @@ func (s *transcript) hold(services []corev1.Service, had map[string]string) map[
 		} else {
 			s.owner(netip.MustParseAddr(address)) // speakers of the earliest build that start together can disagree for ten seconds
 		}
-		at := fmt.Sprintf("%s:%d", address, svc.Spec.Ports[0].Port)
-		var h *probe.Holder
-		wait.Within(s.t, patience, func(context.Context) (err error) {
-			h, err = probe.Hold(s.t.Context(), probe.HoldConfig{Dial: cluster.Dialer(host), Address: at, Count: 3})
-			return err
-		})
-		s.t.Cleanup(func() { h.Stop() })
-		held[svc.Name] = h
+		held[svc.Name] = s.holdAt(host, fmt.Sprintf("%s:%d", address, svc.Spec.Ports[0].Port))
 	}
 	return held
+}
+
+// holdAt establishes connections from a host to an address and port.
+func (s *transcript) holdAt(host, at string) (h *probe.Holder) {
+	s.t.Helper()
+	wait.Within(s.t, patience, func(context.Context) (err error) {
+		h, err = probe.Hold(s.t.Context(), probe.HoldConfig{Dial: cluster.Dialer(host), Address: at, Count: 3})
+		return err
+	})
+	s.t.Cleanup(func() { h.Stop() })
+	return h
 }
 
 // routed waits until the router has all nodes as next hops of an address. While it gets more, it moves connections to other nodes.

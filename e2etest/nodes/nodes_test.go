@@ -108,9 +108,11 @@ func TestOneNodeWithoutAFreeAddress(t *testing.T) {
 	s.says("status", true, "")
 	s.says("pools -o wide", true, "Available those of nodes")
 	s.says("explain testapp", true, "node n1 has the address")
-	s.says("test testapp", false, "does not try those of nodes")
+	s.says("test testapp", true, "not tried: announced from here")
+	s.says("announcements", true, "192.0.2.11 default/testapp n1 Owner")
 
-	s.must(s.Lab.Apply(t.Context(), app.Service{Name: "second", Type: "LoadBalancer"}.Manifest()))
+	second := app.Service{Name: "second", Type: "LoadBalancer", IPFamilyPolicy: "SingleStack"}
+	s.must(s.Lab.Apply(t.Context(), second.Manifest()))
 	s.says("explain second", false, "80/TCP on the addresses of nodes is held by Service default/testapp")
 	s.has("second")
 
@@ -136,6 +138,7 @@ func TestOneNodeWithoutAFreeAddress(t *testing.T) {
 	t.Log("the node gets the interface of kube-proxy in IPVS mode")
 	s.must(s.Lab.Command(t.Context(), "n1", "ip", "link", "add", "kube-ipvs0", "type", "bridge").Run())
 	s.says("status", false, "The service proxy of node n1 uses IPVS")
+	s.says("explain testapp", false, "ProxyUsesIPVS")
 }
 
 func TestDeadAndDrainedNodesLeaveTheStatus(t *testing.T) {
@@ -183,6 +186,16 @@ func TestPolicyLocalWithFewerPodsThanNodes(t *testing.T) {
 	s.answers("n2")
 	s.says("simulate --without n1", true, "unchanged: 1; moved: 0; lost: 0; newly announced: 0")
 	s.says("simulate --without n2", false, "unchanged: 0; moved: 0; lost: 1; newly announced: 0")
+
+	t.Log("other nodes try the address, also while a firewall drops their packets")
+	s.says("test few", true, "192.0.2.12:80 n1,n3 reached")
+	const firewall = `add table ip firewall; add chain ip firewall in { type filter hook prerouting priority -300; }
+		add rule ip firewall in tcp dport { 80, 7000 } drop`
+	s.must(s.Lab.Command(t.Context(), "n2", "nft", firewall).Run())
+	s.says("test few", false, "does not answer")
+	s.says("status", false, "192.0.2.12 does not answer")
+	s.says("events", true, "NotReachable")
+	s.must(s.Lab.Command(t.Context(), "n2", "nft", "delete table ip firewall").Run())
 
 	t.Log("a frozen speaker is not a dead node")
 	s.must(s.Lab.Freeze(t.Context(), "n3/speaker"))

@@ -177,6 +177,7 @@ func TestFlagsExist(t *testing.T) {
 		"tls-san", "disable", // k3s and RKE2
 		"controllers",              // cloud controller managers
 		"status-include-resources", // Velero
+		"exclude-target-net",       // ExternalDNS
 	} {
 		any[other] = true
 	}
