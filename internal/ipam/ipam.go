@@ -191,8 +191,8 @@ func (a *Allocator) fill(s *selection) *service.Refusal {
 		if picks[f].pool == nil || inVain {
 			continue
 		}
-		if why[f] = picks[f].pool.supply.prepare(s, &picks[f]); why[f] != nil {
-			picks[f] = pick{}
+		if picks[f], why[f] = picks[f].pool.supply.prepare(s.demand, picks[f]); why[f] != nil {
+			s.order, picks[f] = picks[f], pick{}
 		}
 	}
 	primary := familyOf(s.req.Families[0])
@@ -202,7 +202,7 @@ func (a *Allocator) fill(s *selection) *service.Refusal {
 			continue
 		}
 		s.holder = a.holderFor(s.whole)
-		one.pool.supply.take(s, one)
+		one.pool.supply.take(s.demand, one)
 	}
 	return refusal
 }

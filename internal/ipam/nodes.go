@@ -105,44 +105,46 @@ func (p *pool) hasNodeAddr(addr netip.Addr) bool {
 func (p *nodeSupply) hasRoom(f family) bool { return len(p.addrs[f]) > 0 }
 
 // refuses requires that the ports are free on all addresses, also on those that another Service may list later.
-func (p *nodeSupply) refuses(s *selection, f family) *service.Refusal {
-	if hazard, _ := s.nodes.Hazard(); hazard != nil && !Pending(hazard.Reason) {
+func (p *nodeSupply) refuses(d demand, f family) *service.Refusal {
+	if hazard, _ := d.nodes.Hazard(); hazard != nil && !Pending(hazard.Reason) {
 		return hazard
 	}
 	isOfPool := func(c *allocation) bool { return c.onlyPorts && c.pool == p.pool }
-	if slices.ContainsFunc(s.holder.wanted(f), isOfPool) {
+	if slices.ContainsFunc(d.holder.wanted(f), isOfPool) {
 		return refuse(PoolNotAllowed, "the Service already has the addresses of nodes from pool %s: name it once", p.Name)
 	}
 	if !p.hasRoom(f) {
 		return noNodes(p.pool, f)
 	}
-	if why := s.whyNotAllowed(s.req, p.pool); why != nil {
+	if why := d.whyNotAllowed(d.req, p.pool); why != nil {
 		return why
 	}
 	for _, addr := range p.addrs[f] {
-		covers := func(other *tenant) bool { return other.has(addr) || s.claims(other, addr) }
-		if why := s.whyInUse(s.req, addr, anyUser, covers); why != nil {
+		covers := func(other *tenant) bool { return other.has(addr) || d.claims(other, addr) }
+		if why := d.whyInUse(d.req, addr, anyUser, covers); why != nil {
 			return why
 		}
 	}
 	return nil
 }
 
-func (*nodeSupply) prepare(s *selection, _ *pick) *service.Refusal {
-	hazard, _ := s.nodes.Hazard()
-	return hazard
+func (*nodeSupply) prepare(d demand, one pick) (pick, *service.Refusal) {
+	if hazard, _ := d.nodes.Hazard(); hazard != nil {
+		return pick{}, hazard
+	}
+	return one, nil
 }
 
 // take makes the former content of the slot a surplus, which stays until the request is met. The claim may add no
 // address, because pools can overlap.
-func (p *nodeSupply) take(s *selection, one pick) {
-	h, at := s.holder, slot{one.family, s.part}
-	if had := h.at(at); had != nil && len(s.whole.Pools) > 1 && !h.hasToMove(had) {
+func (p *nodeSupply) take(d demand, one pick) {
+	h, at := d.holder, slot{one.family, d.part}
+	if had := h.at(at); had != nil && len(d.whole.Pools) > 1 && !h.hasToMove(had) {
 		h.put(at, nil)
-		h.put(slot{at.family, max(len(h.slots[at.family]), len(s.whole.Pools))}, had)
+		h.put(slot{at.family, max(len(h.slots[at.family]), len(d.whole.Pools))}, had)
 	}
-	s.addTenant(s.whole)
-	s.addClaim(h, at, p.pool)
+	d.addTenant(d.whole)
+	d.addClaim(h, at, p.pool)
 }
 
 // suits lets a Service keep an address from before the pool had this kind, unless it requests the pool.

@@ -1,7 +1,6 @@
 package ipam
 
 import (
-	"cmp"
 	"fmt"
 	"math/big"
 	"net/netip"
@@ -209,7 +208,10 @@ func (s *selection) describe(f family) *service.Refusal {
 	all := s.inOrder()
 	for i, p := range all {
 		reason := s.whySkipped(p, f)
-		seen[reason], refusal = true, cmp.Or(refusal, s.refusalOf(p, f))
+		if refusal == nil && !seen[reason] {
+			refusal = s.refusalOf(p, f)
+		}
+		seen[reason] = true
 		if i < maxPoolsListed {
 			passed = append(passed, fmt.Sprintf("pool %s: %s", p.Name, s.clause(reason, p, f)))
 		}
@@ -260,7 +262,7 @@ func (s *selection) refusalOf(p *pool, f family) *service.Refusal {
 	if !s.choice.has(p) || p.Drain {
 		return nil
 	}
-	return p.supply.refuses(s, f)
+	return p.supply.refuses(s.demand, f)
 }
 
 // whySkipped returns the reason why a pool has no address for the Service.
@@ -329,7 +331,7 @@ type Considered struct {
 
 // PassedOver returns why the pools that a Service uses before this one have no address of a family for it. It is empty if there are none.
 func (a *Allocator) PassedOver(req service.Request, pool string, f corev1.IPFamily) string {
-	s := selection{assignments: &a.assignments, req: &req}
+	s := selection{demand: demand{assignments: &a.assignments, req: &req}}
 	if s.findPools() != nil {
 		return ""
 	}
@@ -361,7 +363,7 @@ func (a *Allocator) Consider(req service.Request) (out []Considered) {
 }
 
 func (a *Allocator) consider(req *service.Request) (out []Considered) {
-	s := selection{assignments: &a.assignments, req: req}
+	s := selection{demand: demand{assignments: &a.assignments, req: req}}
 	if closed := s.findPools(); closed != nil {
 		return []Considered{{req.Pool(), "", closed.Reason, closed.Message}}
 	}

@@ -21,8 +21,8 @@ type pick struct {
 	joins types.NamespacedName
 }
 
-// selection selects the addresses for one part of a Service's request. It assigns nothing.
-type selection struct {
+// demand is one part of a Service's request. Supplies get a copy, which keeps the selection off the heap.
+type demand struct {
 	*assignments
 	whole   *service.Request
 	req     *service.Request // the part
@@ -30,7 +30,11 @@ type selection struct {
 	holder  *holder          // nil if the Service holds no address
 	lacks   [families]bool   // families without the requested address
 	outcome outcome          // of the order that it has placed
+}
 
+// selection selects the addresses for a demand. It assigns nothing.
+type selection struct {
+	demand
 	order  pick            // what it waits for a source to supply, or the zero value
 	choice *choice         // nil if no pool can serve the Service
 	credit [families]*pool // the pool whose quota count drops when the address of this family is replaced
@@ -38,7 +42,8 @@ type selection struct {
 
 // selectFor returns the selection for a part of a Service's request.
 func (a *assignments) selectFor(w *waiter, part int) selection {
-	s := selection{assignments: a, whole: w.request, req: w.parts[part], part: part, holder: a.holders[w.request.Key]}
+	var s selection
+	s.demand = demand{assignments: a, whole: w.request, req: w.parts[part], part: part, holder: a.holders[w.request.Key]}
 	for f := range families {
 		s.lacks[f] = s.holder.lacks(w.parts, slot{f, part})
 	}
@@ -130,7 +135,7 @@ func (s *selection) anyIn(p *pool, f family) pick {
 
 // fits reports whether the pool and its quota permit one in addition to other, the address selected for the other family.
 func (s *selection) fits(one, other pick) bool {
-	if one.pool.supply.refuses(s, one.family) != nil {
+	if one.pool.supply.refuses(s.demand, one.family) != nil {
 		return false
 	}
 	if one.cost == 0 {

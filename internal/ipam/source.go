@@ -30,29 +30,28 @@ func (p sourceSupply) room() int { return max(0, p.limit-p.taken[ipv4]-p.orders)
 
 func (p sourceSupply) hasRoom(f family) bool { return f == ipv4 && p.room() > 0 }
 
-func (p sourceSupply) refuses(s *selection, f family) *service.Refusal {
+func (p sourceSupply) refuses(d demand, f family) *service.Refusal {
 	switch {
-	case s.part > 0 && len(s.req.Addresses) == 0 && s.lacks[ipv4]:
+	case d.part > 0 && len(d.req.Addresses) == 0 && d.lacks[ipv4]:
 		return refuse(PoolNotAllowed, "requested IPAddressPool %s gets its addresses from %s, and a Service can have "+
 			"only one such address: name this pool first, and once", p.Name, p.source)
-	case s.outcome.failed && f == ipv4:
+	case d.outcome.failed && f == ipv4:
 		return refuse(PoolExhausted, "%s has supplied no address", p.source)
 	}
 	return nil
 }
 
 // prepare takes the address that the source has supplied, or lets the Service order one.
-func (p sourceSupply) prepare(s *selection, one *pick) *service.Refusal {
+func (p sourceSupply) prepare(d demand, one pick) (pick, *service.Refusal) {
 	switch {
 	case one.shared != nil || one.addr.IsValid():
-	case p.Name == s.outcome.supplied.Pool && one.joins.Name == "":
-		one.addr = s.outcome.supplied.Addr
+	case p.Name == d.outcome.supplied.Pool && one.joins.Name == "":
+		one.addr = d.outcome.supplied.Addr
 	default:
-		s.order = *one
 		const format = "waiting for an IPv4 address of pool %s, which gets its addresses from %s"
-		return refuse(service.Reason(waitingFor+p.source), format, p.Name, p.source)
+		return one, refuse(service.Reason(waitingFor+p.source), format, p.Name, p.source)
 	}
-	return nil
+	return one, nil
 }
 
 func (p sourceSupply) offer(f family) string {
@@ -220,7 +219,7 @@ func (s *selection) sharedOrder(f family, within *pool) (found pick) {
 	}
 	s.waiting.byTurn.Ascend(func(w *waiter) bool {
 		suits := w.ordered != nil && s.choice.has(w.ordered) && (within == nil || within == w.ordered) &&
-			w.ordered.supply.refuses(s, f) == nil
+			w.ordered.supply.refuses(s.demand, f) == nil
 		if theirs := &w.request.Sharing; suits && theirs.With(&s.req.Sharing) && theirs.SamePods(&s.req.Sharing) {
 			found = pick{pool: w.ordered, joins: w.request.Key}
 		}

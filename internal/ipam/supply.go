@@ -12,11 +12,12 @@ type supply interface {
 	// the supply calls updatePool.
 	hasRoom(f family) bool
 	// refuses returns why the pool cannot serve this Service, even if it has room, or nil. The Service then skips it.
-	refuses(s *selection, f family) *service.Refusal
-	// prepare makes a pick ready for take, or returns what the Service waits for. It does not skip the pool meanwhile.
-	prepare(s *selection, one *pick) *service.Refusal
-	// take puts a pick into the slot of the selection's holder.
-	take(s *selection, one pick)
+	refuses(d demand, f family) *service.Refusal
+	// prepare returns a pick as it is ready for take. Otherwise it returns what the Service waits for, and the pick if
+	// that is to be ordered. The Service does not skip the pool meanwhile.
+	prepare(d demand, one pick) (pick, *service.Refusal)
+	// take puts a pick into the slot of the demand.
+	take(d demand, one pick)
 	// suits reports whether an allocation that counts for the pool may stay. The pool may have had another kind before.
 	suits(t *allocation, req *service.Request) bool
 	// offer returns a clause about what the pool has for a further Service.
@@ -54,18 +55,18 @@ func newListSupply(x *poolIndex, p *pool) supply {
 
 func (p listSupply) hasRoom(f family) bool { return !p.free[f].empty() }
 
-func (listSupply) refuses(*selection, family) *service.Refusal { return nil }
+func (listSupply) refuses(demand, family) *service.Refusal { return nil }
 
-func (listSupply) prepare(*selection, *pick) *service.Refusal { return nil }
+func (listSupply) prepare(_ demand, one pick) (pick, *service.Refusal) { return one, nil }
 
-func (p listSupply) take(s *selection, one pick) {
+func (p listSupply) take(d demand, one pick) {
 	if one.shared == nil {
 		if !one.addr.IsValid() {
-			one.addr = p.free[one.family].next(s.waiting.requested)
+			one.addr = p.free[one.family].next(d.waiting.requested)
 		}
-		one.shared = s.newAllocation(one.addr, p.pool)
+		one.shared = d.newAllocation(one.addr, p.pool)
 	}
-	s.addHolder(one.shared, s.holder, s.part)
+	d.addHolder(one.shared, d.holder, d.part)
 }
 
 func (p listSupply) suits(t *allocation, _ *service.Request) bool { return !t.onlyPorts || !p.inForce }
