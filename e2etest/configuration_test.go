@@ -139,16 +139,22 @@ func TestPoolInUseIsNotDeleted(t *testing.T) {
 
 func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 	needsContainers(t, "admission policies")
-	apply(t, poolManifest("on-nodes", `nodes: {ports: [80, 443, 2000-9999]}`))
+	apply(t, poolManifest("on-nodes", `nodes: {ports: [22, 80, 443, 2000-9999]}`))
 	apply(t, dualStackPool("beside-nodes", 239))
 	for _, svc := range []struct {
 		name, pools, app string
 		port             int
-	}{{"on-nodes", "on-nodes", "a", 80}, {"same-pods", "on-nodes", "a", 2001}, {"mixed", "on-nodes,beside-nodes", "b", 2002}} {
+	}{
+		{"on-nodes", "on-nodes", "testapp", 80},
+		{"same-pods", "on-nodes", "testapp", 2001},
+		{"mixed", "on-nodes,beside-nodes", "another", 2002},
+	} {
 		apply(t, fmt.Appendf(nil, `---
 {apiVersion: v1, kind: Service, metadata: {name: %s, namespace: default, annotations: {heraldlb.io/address-pool: %q}},
- spec: {type: LoadBalancer, selector: {app: %s}, ports: [{name: first, port: %d}]}}`, svc.name, svc.pools, svc.app, svc.port))
+ spec: {type: LoadBalancer, selector: {app: %s}, ports: [{name: first, port: %d, targetPort: %d}]}}`,
+			svc.name, svc.pools, svc.app, svc.port, app.HTTPPort))
 	}
+	reachable(t, "client", cluster.Host("n1").IPv4)
 	elsewhere := service(t, app.Service{Name: "elsewhere"})
 	addPort := func(name string, port int) []string {
 		return []string{"service", name, "--patch", fmt.Sprintf(`{"spec": {"ports": [{"name": "added", "port": %d}]}}`, port)}
@@ -161,7 +167,7 @@ func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 		edit    []string
 		refusal string
 	}{
-		{addPort("on-nodes", 6443), "needs port 6443"},
+		{addPort("on-nodes", 22), "needs port 22"},
 		{addPort("mixed", 9443), "needs port 9443"},
 		{addPort("on-nodes", 1883), "port 1883 is not in spec.nodes.ports of pool on-nodes"},
 		{addPort("on-nodes", 2002), "Service default/mixed uses port 2002"},

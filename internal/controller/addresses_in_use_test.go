@@ -106,7 +106,9 @@ func TestServiceIsNotAdoptedPartly(t *testing.T) {
 			showing(corev1.LoadBalancerIngress{IP: "192.0.2.1"}, other)(both)
 			b.start([]*corev1.Service{both, next}, time.Now())
 			e := b.services[keyOf(both)]
-			if want := b.desired(e); len(want.Addresses) > 0 || !want.OthersIngress || want.Condition(service.ConditionAllocated).Reason != string(service.ServedByOther) {
+			want := b.desired(e)
+			reason := want.Condition(service.ConditionAllocated).Reason
+			if len(want.Addresses) > 0 || !want.OthersIngress || reason != string(service.ServedByOther) {
 				t.Errorf("Herald wants to write %+v, want nothing", want)
 			}
 			wantAddress(t, b, "while another load balancer uses the address", next, "")

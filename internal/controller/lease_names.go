@@ -50,7 +50,7 @@ func (p *leasePart) nameLeases(nodeNames map[string]bool) {
 	taken := maps.Clone(nodeNames)
 	for _, l := range inUse {
 		key := l.services[0].key
-		template := cmp.Or(templates[l], l.Hostname) // there is none if the pool no longer has DHCP
+		template := cmp.Or(templates[l], l.Hostname) // a pool that no longer has DHCP has no template
 		l.Hostname = strings.NewReplacer("{name}", key.Name, "{namespace}", key.Namespace).Replace(template)
 		if taken[l.Hostname] || len(l.Hostname) > validation.DNS1123LabelMaxLength {
 			l.Hostname = withSuffix(l.Hostname, l.MAC)

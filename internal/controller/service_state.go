@@ -46,7 +46,8 @@ type serviceState struct {
 	leaving bool
 }
 
-// reported are the desired conditions that depend on the speakers' reports, while the Service has addresses. Each is nil for no condition.
+// reported are the desired conditions that depend on the speakers' reports, while the Service has addresses.
+// Each is nil for no condition.
 type reported struct {
 	announced *metav1.Condition // service.ConditionAnnounced
 	reachable *metav1.Condition // service.ConditionReachable

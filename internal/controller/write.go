@@ -139,6 +139,7 @@ func (c *Controller) recordEvent(svc *corev1.Service, t event) {
 // logReleased logs the addresses that a deleted Service has released. There is no object left for an event.
 func (c *Controller) logReleased(e *serviceState) {
 	if held := c.state.alloc.Held(e.key); len(held) > 0 {
-		level.Info(c.logger).Log("msg", "Released "+service.FormatAddresses(held)+": the Service is deleted", "reason", eventAddressReleased, "svc", e.key, "ip", text.Join(held.Addrs(), ","))
+		message := "Released " + service.FormatAddresses(held) + ": the Service is deleted"
+		level.Info(c.logger).Log("msg", message, "reason", eventAddressReleased, "svc", e.key, "ip", text.Join(held.Addrs(), ","))
 	}
 }

@@ -223,7 +223,8 @@ func (a *Allocator) inOrder(req *service.Request, h *holder) service.Addresses {
 //
 // A Service keeps an address that Herald assigned even if other holders may no longer share it. The later ones are
 // returned too, and move when they can get another address. An address that another client assigned is kept only if a pool
-// contains it, it is not used, and the request has room for it.
+// contains it, it is not used, and the request has room for it. On the address of a node, the later Service with a port
+// loses the address.
 func (a *Allocator) Seat(req service.Request) []Unseated {
 	a.updateTenant(&req)
 	var refused []Unseated

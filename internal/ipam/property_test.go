@@ -129,7 +129,11 @@ func (h *history) step() []types.NamespacedName {
 	default:
 		req := h.request()
 		for range rapid.IntRange(1, 2).Draw(h.T, "claims") {
-			req.Held = append(req.Held, service.Held{Addr: rapid.SampledFrom(universe).Draw(h.T, "claim"), Pool: rapid.SampledFrom(poolNames).Draw(h.T, "of pool"), Origin: origins[rapid.SampledFrom([]string{"found", "held"}).Draw(h.T, "origin")]})
+			req.Held = append(req.Held, service.Held{
+				Addr:   rapid.SampledFrom(universe).Draw(h.T, "claim"),
+				Pool:   rapid.SampledFrom(poolNames).Draw(h.T, "of pool"),
+				Origin: rapid.SampledFrom([]service.Origin{service.Foreign, service.Virtual}).Draw(h.T, "origin"),
+			})
 		}
 		h.seat(req)
 		return []types.NamespacedName{req.Key}
