@@ -63,12 +63,12 @@ func TestServiceHasAddressesOfSeveralKinds(t *testing.T) {
 func TestUnmetRequestForSeveralPoolsKeepsTheOrderOfAddresses(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.pool("lan", "192.0.2.100/31")
+		w.pool("lan", "192.0.2.100/30")
 		w.start("")
-		w.service("shop", fromPool("lan,lan"))
-		w.shows("shop", "192.0.2.100 192.0.2.101 @lan True:AddressAssigned")
-		w.EditService("web", "shop", fromPool("missing,lan"))
-		w.stillShows("shop", "192.0.2.100 192.0.2.101 @lan False:PoolNotFound")
+		w.service("shop", fromPool("lan,lan,lan"))
+		w.shows("shop", "192.0.2.100 192.0.2.101 192.0.2.102 @lan True:AddressAssigned")
+		w.EditService("web", "shop", fromPool("missing,missing,lan"))
+		w.stillShows("shop", "192.0.2.100 192.0.2.101 192.0.2.102 @lan False:PoolNotFound")
 		before := w.Service("web", "shop").ResourceVersion
 		if time.Sleep(time.Minute); w.Service("web", "shop").ResourceVersion != before {
 			t.Error("writes do not end")
