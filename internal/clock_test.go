@@ -13,7 +13,8 @@ import (
 
 // timeless are the packages whose decisions must not depend on the time of day, which jumps when somebody sets it. What they time is
 // timed by the monotonic reading that a time.Time of time.Now carries.
-var timeless = []string{"gossip", "election", "cluster", "planner", "planner/owner", "planner/routes", "planner/serving", "speaker", "layer2", "kubeproxy", "controller", "outage"}
+var timeless = []string{"gossip", "election", "cluster", "planner", "planner/owner", "planner/routes", "planner/serving",
+	"planner/leases", "speaker", "layer2", "kubeproxy", "controller", "outage"}
 
 // timeOfDay are the functions and methods that read the time of day off a time, or drop the monotonic reading from it; and the fields of
 // objects that have been written by another clock.
@@ -38,7 +39,8 @@ var shown = []string{
 	"controller/taken.go replaceTaken: Since",
 	"controller/leased_condition.go leasedCondition: UTC", // when a lease ends, in a message
 	"controller/leased_condition.go leasedCondition: Format",
-	"controller/leases.go retire: Truncate", // for the next leader; a jump only shifts the release of an unused lease
+	"controller/leases.go stamp: Truncate",        // for the next leader; a jump only shifts releases and the next decline
+	"planner/leases/reports.go Reports: Truncate", // in a status
 }
 
 func TestNoDecisionDependsOnTheTimeOfDay(t *testing.T) {

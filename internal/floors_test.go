@@ -26,7 +26,7 @@ var floors = [][]string{
 	{"internal/controlplane"},
 	{"internal/controller", "internal/outage", "internal/speaker"},
 	{"internal/ipam", "internal/planner", "internal/gossip", "internal/layer2", "internal/bgp", "internal/kube", "internal/kube/kubetest", "internal/kube/leader", "internal/kubeproxy", "internal/ping", "internal/dhcp", "internal/reach", "internal/steering/agent", "internal/steering/nft", "internal/steering/reset", "internal/cli/migrate"},
-	{"internal/planner/owner", "internal/planner/routes", "internal/planner/serving",
+	{"internal/planner/owner", "internal/planner/routes", "internal/planner/serving", "internal/planner/leases",
 		"internal/steering/rules", "internal/steering/conntrack", "internal/steering/proxy"},
 	{"internal/steering", "internal/netfilter", "internal/netmon", "internal/cluster", "internal/reports",
 		"internal/cluster/clustertest", "internal/planner/plannertest"},
@@ -47,7 +47,7 @@ var anywhere = []string{"internal/cmdline", "internal/idle", "internal/metrics",
 var pure = []string{"internal/config", "internal/service", "internal/election", "internal/network", "internal/ruleset",
 	"internal/steering", "internal/steering/rules", "internal/cluster", "internal/reports", "internal/planner",
 	"internal/planner/owner", "internal/planner/routes", "internal/planner/serving", "internal/ipam", "internal/cli/migrate",
-	"internal/problem", "internal/text", "api/v1beta1"}
+	"internal/planner/leases", "internal/problem", "internal/text", "api/v1beta1"}
 
 // impure are the import paths, with all below them, that no pure package may reach.
 var impure = []string{

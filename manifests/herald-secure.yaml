@@ -2119,6 +2119,28 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              declined:
+                description: declined lists the addresses that a pool with dhcp has
+                  declined within the last day. It declines at most three.
+                items:
+                  description: DeclinedAddress is an address that a DHCP server may
+                    block, because speakers have declined it.
+                  properties:
+                    address:
+                      description: address that the server has offered.
+                      maxLength: 15
+                      type: string
+                    time:
+                      description: time at which it was last declined, to within an
+                        hour.
+                      format: date-time
+                      type: string
+                  required:
+                  - address
+                  - time
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               ipv4:
                 description: ipv4 counts the pool's IPv4 addresses. Omitted if it
                   has none.
@@ -2197,9 +2219,13 @@ spec:
                         it has.
                       maxLength: 15
                       type: string
+                    assist:
+                      description: assist lets other nodes renew the lease too, because
+                        the owner of the address fails to.
+                      type: boolean
                     declined:
-                      description: declined is an address that the server has granted
-                        although it is in use. Speakers ask for another one.
+                      description: declined is an address that the server offers although
+                        it cannot be used. Speakers decline no other one.
                       maxLength: 15
                       type: string
                     expires:
@@ -2211,14 +2237,26 @@ spec:
                       description: hostname that the server is given.
                       maxLength: 63
                       type: string
+                    interface:
+                      description: |-
+                        interface is one interface that has or had the subnet of the address, as NODE/NAME. If it gets another subnet,
+                        the lease follows.
+                      maxLength: 512
+                      type: string
                     mac:
                       description: mac is the MAC address by which the server knows
                         the lease. No interface has it.
                       maxLength: 17
                       type: string
+                    moveTo:
+                      description: |-
+                        moveTo is a subnet in which speakers ask for another address, because the lease has lost its own. 0.0.0.0/0 stands
+                        for the network of new leases.
+                      maxLength: 18
+                      type: string
                     releasedAt:
                       description: releasedAt is when the speakers were asked to release
-                        the lease. It is removed from the list soon after.
+                        the lease. It is removed when one has done so.
                       format: date-time
                       type: string
                     unusedSince:
@@ -3290,10 +3328,14 @@ spec:
                     with the DHCP server about one lease.
                   properties:
                     address:
-                      description: address that the server has granted, if the state
-                        is Bound.
+                      description: address that the server has granted if the state
+                        is Bound, or offered if it is OfferDeclined.
                       maxLength: 15
                       type: string
+                    assists:
+                      description: assists means that the speaker renews the lease
+                        in place of the owner.
+                      type: boolean
                     domain:
                       description: domain is the DNS domain that the server names,
                         if the state is Bound.
@@ -3324,8 +3366,9 @@ spec:
                       type: string
                     state:
                       description: |-
-                        state is "Bound" if the server has granted an address. Otherwise, it is the reason: "NoServer", "NoOffer",
-                        "RequestsDropped", "OfferDeclined", "RequestRefused" or "CannotSend". Later versions may add states.
+                        state is "Bound" if the server has granted an address, and "Released" if it has been given back. Otherwise, it is
+                        the reason: "NoServer", "NoOffer", "RequestsDropped", "OfferDeclined", "RequestRefused", "CannotSend", "NoNetwork"
+                        or "SubnetLost". Later versions may add states.
                       maxLength: 64
                       type: string
                   required:

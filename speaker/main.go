@@ -276,7 +276,7 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 		p.running.Go(func() { routers.Run(p.parts) })
 		loop.SpeakBGP(routers, p.drainDelay)
 	}
-	leases := dhcp.New(p.logger, p.reg)
+	leases := dhcp.New(p.logger, p.reg, dhcp.Dial)
 	p.closers = append(p.closers, leases.Close)
 	loop.KeepLeases(leases)
 	if p.answerPing {

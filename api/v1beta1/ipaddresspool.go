@@ -262,6 +262,12 @@ type IPAddressPoolStatus struct {
 	// +optional
 	Leases []PoolLease `json:"leases,omitempty"`
 
+	// declined lists the addresses that a pool with dhcp has declined within the last day. It declines at most three.
+	//
+	// +listType=atomic
+	// +optional
+	Declined []DeclinedAddress `json:"declined,omitempty"`
+
 	// portsInUse lists the ports that Services use on the addresses of a pool with nodes, at most 1,000. The API server
 	// refuses edits that conflict with them.
 	//

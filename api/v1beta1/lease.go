@@ -53,7 +53,26 @@ type PoolLease struct {
 	// +optional
 	Address string `json:"address,omitempty"`
 
-	// declined is an address that the server has granted although it is in use. Speakers ask for another one.
+	// interface is one interface that has or had the subnet of the address, as NODE/NAME. If it gets another subnet,
+	// the lease follows.
+	//
+	// +kubebuilder:validation:MaxLength=512
+	// +optional
+	Interface string `json:"interface,omitempty"`
+
+	// moveTo is a subnet in which speakers ask for another address, because the lease has lost its own. 0.0.0.0/0 stands
+	// for the network of new leases.
+	//
+	// +kubebuilder:validation:MaxLength=18
+	// +optional
+	MoveTo string `json:"moveTo,omitempty"`
+
+	// assist lets other nodes renew the lease too, because the owner of the address fails to.
+	//
+	// +optional
+	Assist bool `json:"assist,omitempty"`
+
+	// declined is an address that the server offers although it cannot be used. Speakers decline no other one.
 	//
 	// +kubebuilder:validation:MaxLength=15
 	// +optional
@@ -70,10 +89,21 @@ type PoolLease struct {
 	// +optional
 	UnusedSince *metav1.Time `json:"unusedSince,omitempty"`
 
-	// releasedAt is when the speakers were asked to release the lease. It is removed from the list soon after.
+	// releasedAt is when the speakers were asked to release the lease. It is removed when one has done so.
 	//
 	// +optional
 	ReleasedAt *metav1.Time `json:"releasedAt,omitempty"`
+}
+
+// DeclinedAddress is an address that a DHCP server may block, because speakers have declined it.
+type DeclinedAddress struct {
+	// address that the server has offered.
+	//
+	// +kubebuilder:validation:MaxLength=15
+	Address string `json:"address"`
+
+	// time at which it was last declined, to within an hour.
+	Time metav1.Time `json:"time"`
 }
 
 // LeaseReport is the result of a speaker's last exchange with the DHCP server about one lease.
@@ -89,13 +119,19 @@ type LeaseReport struct {
 	// +optional
 	Requested string `json:"requested,omitempty"`
 
-	// state is "Bound" if the server has granted an address. Otherwise, it is the reason: "NoServer", "NoOffer",
-	// "RequestsDropped", "OfferDeclined", "RequestRefused" or "CannotSend". Later versions may add states.
+	// assists means that the speaker renews the lease in place of the owner.
+	//
+	// +optional
+	Assists bool `json:"assists,omitempty"`
+
+	// state is "Bound" if the server has granted an address, and "Released" if it has been given back. Otherwise, it is
+	// the reason: "NoServer", "NoOffer", "RequestsDropped", "OfferDeclined", "RequestRefused", "CannotSend", "NoNetwork"
+	// or "SubnetLost". Later versions may add states.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	State LeaseState `json:"state"`
 
-	// address that the server has granted, if the state is Bound.
+	// address that the server has granted if the state is Bound, or offered if it is OfferDeclined.
 	//
 	// +kubebuilder:validation:MaxLength=15
 	// +optional
@@ -140,4 +176,7 @@ const (
 	LeaseOfferDeclined   LeaseState = "OfferDeclined"   // the server offers only addresses that cannot be used
 	LeaseRequestRefused  LeaseState = "RequestRefused"  // the server offers an address, but does not grant it
 	LeaseCannotSend      LeaseState = "CannotSend"      // the node cannot use its interface
+	LeaseNoNetwork       LeaseState = "NoNetwork"       // the node has no interface on which to ask for a new lease
+	LeaseSubnetLost      LeaseState = "SubnetLost"      // the address is on no network of the pool
+	LeaseReleased        LeaseState = "Released"        // the server no longer has the lease
 )

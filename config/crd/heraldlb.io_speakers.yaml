@@ -437,10 +437,14 @@ spec:
                     with the DHCP server about one lease.
                   properties:
                     address:
-                      description: address that the server has granted, if the state
-                        is Bound.
+                      description: address that the server has granted if the state
+                        is Bound, or offered if it is OfferDeclined.
                       maxLength: 15
                       type: string
+                    assists:
+                      description: assists means that the speaker renews the lease
+                        in place of the owner.
+                      type: boolean
                     domain:
                       description: domain is the DNS domain that the server names,
                         if the state is Bound.
@@ -471,8 +475,9 @@ spec:
                       type: string
                     state:
                       description: |-
-                        state is "Bound" if the server has granted an address. Otherwise, it is the reason: "NoServer", "NoOffer",
-                        "RequestsDropped", "OfferDeclined", "RequestRefused" or "CannotSend". Later versions may add states.
+                        state is "Bound" if the server has granted an address, and "Released" if it has been given back. Otherwise, it is
+                        the reason: "NoServer", "NoOffer", "RequestsDropped", "OfferDeclined", "RequestRefused", "CannotSend", "NoNetwork"
+                        or "SubnetLost". Later versions may add states.
                       maxLength: 64
                       type: string
                   required:

@@ -41,6 +41,10 @@ func TestSilenceIsExplained(t *testing.T) {
 	first := o.await("first", time.Minute, "Bound", "")
 	explains("second", "NoOffer", "enlarge the server's range")
 
+	o.server.Size = 2
+	o.check(o.server.Start(t.Context()))
+	o.await("second", time.Minute, "Bound", "")
+
 	o.create("third")
 	o.statusSays("PoolExhausted", "maxLeases")
 	for _, name := range []string{"third", "second", "first"} {
@@ -57,15 +61,46 @@ func TestSilenceIsExplained(t *testing.T) {
 		return // it receives frames before the firewall
 	}
 	o.apply("IPAddressPool", "lan", "{dhcp: {}}")
+	o.server.Size = 4
+	o.check(o.server.Start(t.Context()))
 	o.snoop()
 	explains("sixth", "RequestsDropped", "DHCP snooping")
 
+	o.onRouter("nft", "delete table ip switch")
+	o.await("sixth", time.Minute, "Bound", "")
+
+	o.server.Stop()
+	explains("seventh", "NoServer", "start the server")
 	o.apply("IPAddressPool", "spare", "{addresses: [192.0.2.100-192.0.2.109]}")
-	sixth := o.await("sixth", time.Minute, "", "") // it no longer has the condition
-	if !sixth.addr.IsValid() {
-		t.Fatal("Service sixth has no address of pool spare")
+	seventh := o.await("seventh", time.Minute, "", "") // it no longer has the condition
+	if !seventh.addr.IsValid() {
+		t.Fatal("Service seventh has no address of pool spare")
 	}
-	o.answers(sixth.addr)
+	o.answers(seventh.addr)
+}
+
+// As with Pi-hole on a cluster of one node: no other node may ask for a new lease.
+func TestServerOnTheNodeGrantsAndReleasesLeases(t *testing.T) {
+	o := newOffice(t, "{maxLeases: 1}", server.Config{Host: "n1"})
+	o.apply("L2Advertisement", "lan", "{nodeSelectors: [{matchLabels: {kubernetes.io/hostname: n1}}]}")
+	o.check(o.server.Start(t.Context()))
+	for _, node := range []string{"n2", "n3"} {
+		rules := "add table bridge dhcp; add chain bridge dhcp forward { type filter hook forward priority 5; }; " +
+			"add rule bridge dhcp forward iifname " + node + " udp dport 67 drop"
+		o.check(o.Lab.Command(t.Context(), lab.Switch, "nft", rules).Run())
+	}
+	o.create("first")
+	first := o.await("first", diagnosisTime, "Bound", "")
+	o.answers(first.addr)
+	if !long.Enabled {
+		return // the release can wait for the turns of both other nodes
+	}
+	o.check(o.Kube.CoreV1().Services("default").Delete(t.Context(), "first", metav1.DeleteOptions{}))
+	o.create("second")
+	o.await("second", 2*time.Minute, "Bound", "")
+	if l, exists := o.server.Leases()[first.mac]; exists {
+		t.Errorf("the lease %v is not released", l)
+	}
 }
 
 // snoop drops requests for other MAC addresses than those of the nodes, as a switch with DHCP snooping does.
@@ -109,7 +144,7 @@ func (w *wrongServer) handle(conn net.PacketConn, _ net.Addr, m *dhcpv4.DHCPv4) 
 		return
 	}
 	reply, err := dhcpv4.NewReplyFromRequest(m, dhcpv4.WithMessageType(kind), dhcpv4.WithYourIP(offer.AsSlice()),
-		dhcpv4.WithOption(dhcpv4.OptServerIdentifier(w.self.AsSlice())), dhcpv4.WithLeaseTime(3600))
+		dhcpv4.WithOption(dhcpv4.OptServerIdentifier(w.self.AsSlice())), dhcpv4.WithLeaseTime(20))
 	if err == nil {
 		all := &net.UDPAddr{IP: net.IPv4bcast, Port: dhcpv4.ClientPort}
 		_, _ = conn.WriteTo(reply.ToBytes(), all) // the client asks again
@@ -154,8 +189,8 @@ func TestWrongOffersHarmNothing(t *testing.T) {
 		{"node", o.Lab.Host("n2").IPv4, "used by Node n2", "n2", false},
 		{"gateway", o.Lab.Host(lab.Router).IPv4, "used by the gateway", lab.Router, false},
 		{"server", o.Lab.Host(lab.Client).IPv4, "used by the server itself", "", false},
-		{"pool", addr("192.0.2.105"), "used by IPAddressPool fixed", "", false},
-		{"outside", addr("203.0.113.7"), "outside the subnets", "", false},
+		{"pool", addr("192.0.2.105"), "belongs to pool fixed", "", false},
+		{"outside", addr("203.0.113.7"), "in no subnet", "", false},
 		{"broadcast", addr("192.0.2.255"), "broadcast address", "", false},
 		{"lease", addr("192.0.2.200"), "Service default/good", "", true},
 		{"listed", addr("192.0.2.70"), "spec.externalIPs", "", true},
@@ -168,25 +203,32 @@ func TestWrongOffersHarmNothing(t *testing.T) {
 	w := o.serveWrongly(offers)
 	o.create("good")
 	good := o.await("good", 30*time.Second, "Bound", "")
+	o.create("host") // while the pool may still decline an address
+	o.await("host", time.Minute, "OfferDeclined", "")
 	o.create(names...)
 	for _, c := range wrong {
 		s := o.await(c.name, time.Minute, "OfferDeclined", c.why)
 		if s.addr.IsValid() && c.name != "host" { // the owner's probe finds that one, as in other pools
 			t.Errorf("Service %s has %v", c.name, s.addr)
 		}
-		wait.Within(o.t, 30*time.Second, func(context.Context) error {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			if !w.declined[c.offer] || w.requested[c.offer] && !c.requested {
-				return fmt.Errorf("%v: declined is %v, requested is %v", c.offer, w.declined[c.offer], w.requested[c.offer])
-			}
-			return nil
-		})
+		w.mu.Lock()
+		if w.requested[c.offer] && !c.requested {
+			t.Errorf("%v was requested", c.offer)
+		}
+		w.mu.Unlock()
 		if c.user != "" && o.owner(c.offer) != c.user {
 			t.Errorf("%s does not answer for %v", c.user, c.offer)
 		}
 	}
 	o.statusSays("OfferDeclined", "remove that address")
+	wait.Within(t, 30*time.Second, func(context.Context) error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if len(w.declined) != 3 || !w.declined[offers["host"]] {
+			return fmt.Errorf("%v were declined, want three with that of the host", w.declined)
+		}
+		return nil
+	})
 	o.answers(good.addr)
 
 	w.mu.Lock()

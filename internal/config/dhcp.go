@@ -110,6 +110,8 @@ type Lease struct {
 	Hostname string
 	Addr     netip.Addr
 	Declined netip.Addr
+	MoveTo   netip.Prefix
+	Assist   bool
 	Released bool
 }
 
@@ -118,9 +120,10 @@ type Lease struct {
 func leasesOf(pools []*v1beta1.IPAddressPool) (all []Lease) {
 	for _, p := range pools {
 		for _, l := range p.Status.Leases {
-			lease := Lease{Pool: p.Name, MAC: l.MAC, Hostname: l.Hostname, Released: l.ReleasedAt != nil}
+			lease := Lease{Pool: p.Name, MAC: l.MAC, Hostname: l.Hostname, Assist: l.Assist, Released: l.ReleasedAt != nil}
 			lease.Addr, _ = netip.ParseAddr(l.Address) // the zero Addr means none
 			lease.Declined, _ = netip.ParseAddr(l.Declined)
+			lease.MoveTo, _ = netip.ParsePrefix(l.MoveTo)
 			all = append(all, lease)
 		}
 	}

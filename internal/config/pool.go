@@ -18,22 +18,8 @@ import (
 )
 
 // AnnotationRenumber with the value "true" on an IPAddressPool moves Services away from addresses that the pool no longer
-// contains, as soon as others are available.
+// contains, and from leases that have lost their subnet, as soon as others are available.
 const AnnotationRenumber = "heraldlb.io/renumber"
-
-// Vacate says how a user moves the Services of a pool away from an address that something else uses. They keep it if it is only excluded.
-func (c *Config) Vacate(pool string) string {
-	if p, _ := c.Pool(pool); p.DHCP != nil {
-		return "reserve another address in the DHCP server for the MAC address in the Service's condition " +
-			"heraldlb.io/Leased"
-	}
-	return fmt.Sprintf("exclude the address from IPAddressPool %s and %s", pool, Renumber(pool))
-}
-
-// Renumber says how a user moves Services to the addresses that a pool contains now.
-func Renumber(pool string) string {
-	return fmt.Sprintf("annotate the pool, which moves every Service whose address is outside it until you remove the annotation: kubectl annotate ipaddresspool %s %s=true", pool, AnnotationRenumber)
-}
 
 // Pool is a set of addresses for Services.
 type Pool struct {

@@ -108,6 +108,9 @@ func (c *allKinds) facts() facts {
 				c.granted[l.MAC] = fmt.Sprint("198.51.100.", len(c.granted)+1)
 			}
 			report := v1beta1.LeaseReport{MAC: l.MAC, Requested: l.Address, State: v1beta1.LeaseBound, Address: c.granted[l.MAC]}
+			if l.ReleasedAt != nil {
+				report.State = v1beta1.LeaseReleased
+			}
 			speaker.Status.Leases = append(speaker.Status.Leases, report)
 		}
 	}
@@ -223,7 +226,8 @@ func (c *allKinds) restartChangesNothing() {
 
 // rest lets Herald and the DHCP server finish their work, and checks the result.
 func (c *allKinds) rest() {
-	for quiet, rounds := 0, 0; quiet < 2; rounds++ { // a lease takes two rounds
+	for quiet, rounds := 0, 0; quiet < 3; rounds++ { // a release and a lease take three rounds
+		c.now = c.now.Add(releaseTime)
 		before := c.version
 		c.herald.state.updateParts(c.facts())
 		for _, pool := range c.existing() {

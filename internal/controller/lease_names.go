@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -30,36 +29,102 @@ func macOf(cluster, pool string, svc types.NamespacedName, sharingKey string, n 
 	return network.MACFrom(sum[:6]).String()
 }
 
-// nameLeases sets the host names of the leases. A server gives a name to the client that asked last. So if a node or the
-// lease of an older Service has the name, or if it is too long, it ends with a part of the MAC address.
-func (p *leasePart) nameLeases(nodeNames map[string]bool) {
-	templates := map[*lease]string{}
-	var inUse, unused []*lease
-	for _, t := range p.tables {
-		for _, l := range t.leases {
-			if templates[l] = t.dhcp.Hostname; l.services != nil {
-				inUse = append(inUse, l)
-			} else {
-				unused = append(unused, l)
-			}
+// naming is what is known about the host name of a lease.
+type naming struct {
+	namedAfter types.NamespacedName // a Service, which may be gone
+	clash      string               // why the name has a suffix, as a clause, until an event has said so
+}
+
+// hostNames has the users of host names. A server gives a name to the client that asked last, so only one may ask.
+type hostNames struct {
+	nodes  map[string]bool
+	leases map[string]*lease
+}
+
+// otherUser returns who keeps a lease from having a name, or an empty text. A Service that changes to another lease
+// takes its name with it.
+func (h hostNames) otherUser(name string, l *lease) string {
+	other := h.leases[name]
+	switch {
+	case h.nodes[name]:
+		return "a Node"
+	case other == nil || l.services != nil && other.namedAfter == l.namedAfter:
+		return ""
+	case other.services == nil:
+		return "the lease of a deleted Service"
+	}
+	return "Service " + other.namedAfter.String()
+}
+
+// nameLeases sets the host names of the leases. One that has a name keeps it, unless a Node has it too.
+func (p *leasePart) nameLeases(all []*lease, nodeNames map[string]bool) {
+	var inUse, unused, nameless []*lease
+	for _, l := range all {
+		if l.services != nil {
+			inUse = append(inUse, l)
+		} else {
+			unused = append(unused, l)
 		}
 	}
-	slices.SortFunc(inUse, func(x, y *lease) int {
-		return cmp.Or(older(x.services[0].svc, y.services[0].svc), cmp.Compare(x.MAC, y.MAC))
-	})
-	taken := maps.Clone(nodeNames)
+	slices.SortStableFunc(inUse, func(x, y *lease) int { return older(x.services[0].svc, y.services[0].svc) })
+	names := hostNames{nodeNames, map[string]*lease{}}
 	for _, l := range inUse {
-		key := l.services[0].key
-		template := cmp.Or(templates[l], l.Hostname) // a pool that no longer has DHCP has no template
-		l.Hostname = strings.NewReplacer("{name}", key.Name, "{namespace}", key.Namespace).Replace(template)
-		if taken[l.Hostname] || len(l.Hostname) > validation.DNS1123LabelMaxLength {
-			l.Hostname = withSuffix(l.Hostname, l.MAC)
+		at := slices.IndexFunc(l.services, l.hasNameOf)
+		if l.namedAfter = l.services[max(at, 0)].key; at >= 0 && names.otherUser(l.Hostname, l) == "" {
+			names.leases[l.Hostname] = l
+		} else {
+			nameless = append(nameless, l)
 		}
-		taken[l.Hostname] = true
 	}
-	for _, l := range unused {
-		if taken[l.Hostname] {
+	for _, l := range unused { // a Service that is created again gets its name back, or loses the suffix
+		if l.ReleasedAt != nil || strings.HasSuffix(l.Hostname, withSuffix("", l.MAC)) || names.otherUser(l.Hostname, l) != "" {
 			l.Hostname = ""
+		} else if l.Hostname != "" {
+			names.leases[l.Hostname] = l
+		}
+	}
+	for _, l := range nameless {
+		names.assign(l)
+	}
+	p.reportClashes(inUse)
+}
+
+// wantedName returns the host name of the pool's template for a Service.
+func (l *lease) wantedName(svc types.NamespacedName) string {
+	template := cmp.Or(l.table.dhcp.Hostname, l.Hostname) // a pool that no longer has DHCP has no template
+	return strings.NewReplacer("{name}", svc.Name, "{namespace}", svc.Namespace).Replace(template)
+}
+
+func (l *lease) hasNameOf(e *serviceState) bool {
+	wanted := l.wantedName(e.key)
+	return l.Hostname == wanted || l.Hostname == withSuffix(wanted, l.MAC)
+}
+
+// assign gives a lease a new name. If that is taken or too long, it ends with a part of the MAC address.
+func (h hostNames) assign(l *lease) {
+	name := l.wantedName(l.namedAfter)
+	user, clash := h.otherUser(name, l), ""
+	if user != "" {
+		clash = fmt.Sprintf("%s has the name %s", user, name)
+	}
+	if user != "" || len(name) > validation.DNS1123LabelMaxLength {
+		name = withSuffix(name, l.MAC)
+	}
+	if h.otherUser(name, l) != "" {
+		l.Hostname = ""
+		return
+	}
+	l.Hostname, l.clash, h.leases[name] = name, clash, l
+}
+
+// reportClashes records an event for each lease that has not got its name, when it has an address.
+func (p *leasePart) reportClashes(inUse []*lease) {
+	for _, l := range inUse {
+		if l.clash != "" && !l.ordered {
+			p.state.services[l.namedAfter].note(eventHostNameTaken, "%v has the host name %s, because %s: rename the "+
+				"Service, or change spec.dhcp.hostname of the pool", l.addr(), l.Hostname, l.clash)
+			p.state.markChanged(l.namedAfter)
+			l.clash = ""
 		}
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"heraldlb.io/herald/internal/ipam"
 )
 
 // This file ends the wait of Services for a lease: with its address, or with one of another pool.
@@ -18,18 +16,14 @@ const orderPatience = 30 * time.Second
 // fillOrders assigns the addresses of leases to the Services that wait for them, and reports whether there were any.
 func (p *leasePart) fillOrders(all []*lease) (filled bool) {
 	for _, l := range all {
-		if !l.ordered || l.Address == "" {
-			continue
-		}
-		if p.obstacle(l.addr()) != "" {
-			l.Declined = l.Address
+		if !l.ordered || l.Address == "" || l.lost() || p.obstacle(l.addr()) != "" {
 			continue
 		}
 		e := l.services[0]
 		if r, ok := p.state.alloc.Supply(e.key, l.addr()); ok {
 			p.state.applyResult(e, r)
 			p.state.markChanged(e.key)
-			filled = true
+			filled, l.taken = true, false
 		}
 	}
 	if filled {
@@ -52,7 +46,7 @@ func (p *leasePart) bypassFailedOrders(all []*lease, now time.Time) (bypassed bo
 			overdue = append(overdue, l)
 		}
 	}
-	slices.SortFunc(overdue, func(x, y *lease) int { return ipam.Before(&x.services[0].req, &y.services[0].req) })
+	slices.SortFunc(overdue, inTurn)
 	for _, l := range overdue {
 		e := l.services[0]
 		if r, ok := p.state.alloc.Bypass(e.key); ok {

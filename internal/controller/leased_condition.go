@@ -2,7 +2,7 @@ package controller
 
 import (
 	"fmt"
-	"net/netip"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -39,19 +39,17 @@ func (p *leasePart) leasedCondition(l *lease, shown *metav1.Condition, now time.
 	client := fmt.Sprintf("MAC address %s and host name %s", l.MAC, l.Hostname)
 	why := ""
 	switch r := l.report; {
-	case r.State == v1beta1.LeaseBound && r.Address == l.Address && l.Declined != l.Address:
+	case l.isBound():
 		if r.Domain != "" {
 			client += "." + r.Domain
 		}
 		c.Status, c.Reason = metav1.ConditionTrue, string(v1beta1.LeaseBound)
 		c.Message = fmt.Sprintf("DHCP server %s leases %s to %s", r.Server, l.Address, client)
 		return c
-	case l.Declined != "" && (r.State == v1beta1.LeaseBound || r.State == v1beta1.LeaseOfferDeclined):
-		declined, _ := netip.ParseAddr(l.Declined) // applyReport has removed an invalid one
-		c.Reason = string(v1beta1.LeaseOfferDeclined)
-		why = fmt.Sprintf("the DHCP server offers %v, but %s", declined, p.obstacle(declined))
-	case r.State != "" && r.State != v1beta1.LeaseBound:
-		c.Reason, why = string(r.State), fmt.Sprintf("node %s reports that %s", r.Node, r.Message)
+	case r.State == v1beta1.LeaseBound || r.State == v1beta1.LeaseOfferDeclined:
+		c.Reason, why = string(v1beta1.LeaseOfferDeclined), p.whyDeclined(l)
+	case l.fails():
+		c.Reason, why = string(r.State), l.reported()
 	case l.abandoned(now):
 		c.Reason, why = service.ReasonNotReported, "no speaker asks the DHCP server"
 	case shown != nil && !l.ordered: // a new leader or a new owner has no report yet
@@ -61,10 +59,14 @@ func (p *leasePart) leasedCondition(l *lease, shown *metav1.Condition, now time.
 		c.Message = "Asking the DHCP server for a lease with " + client
 		return c
 	}
-	remedy := problem.NotLeased.Of(c.Reason).Remedy
+	remedy := strings.ReplaceAll(problem.NotLeased.Of(c.Reason).Remedy, "POOL", l.table.pool)
 	what := "There is no lease for " + client
 	switch {
+	case l.queued:
+		what += ", because the pool must first release another one"
 	case l.ordered:
+	case l.lost():
+		what = fmt.Sprintf("The Service keeps %s, but its lease for %s has lost its subnet", l.Address, client)
 	case l.Expires == nil:
 		what = fmt.Sprintf("The Service keeps %s, but its lease for %s is not renewed", l.Address, client)
 	case now.Before(l.Expires.Time):
@@ -79,4 +81,23 @@ func (p *leasePart) leasedCondition(l *lease, shown *metav1.Condition, now time.
 		c.Message += ": " + remedy
 	}
 	return c
+}
+
+// reported returns the last report about a failure, as a clause.
+func (l *lease) reported() string {
+	return fmt.Sprintf("node %s reports that %s", l.report.Node, l.report.Message)
+}
+
+// whyDeclined returns why a lease does not take the address of its last report, as a clause.
+func (p *leasePart) whyDeclined(l *lease) string {
+	offered, why := addrOf(l.report.Address), l.reported()
+	if obstacle := p.obstacle(offered); offered.IsValid() && obstacle != "" {
+		why = fmt.Sprintf("the DHCP server offers %v, but %s", offered, obstacle)
+	} else if l.report.Message == "" {
+		why = fmt.Sprintf("the DHCP server offers %v, which was in use", offered)
+	}
+	if !l.table.mayDecline(offered) {
+		why += fmt.Sprintf(", and the pool declines no more than %d addresses a day", maxDeclines)
+	}
+	return why
 }

@@ -19,25 +19,19 @@ import (
 // This file fills ipam's orders for pools with DHCP. The controller lists a lease for each order in the status of the
 // pool. A speaker gets it from the server, and reports the address, which the controller checks and assigns.
 //
-//	ordered --address--> in use --Services gone--> unused --keepUnused--> released --releaseTime--> removed
-//	                        ^----Service is back-----'
+//	queued --room--> ordered --address--> in use --Services gone--> unused --keepUnused--> released --report--> removed
+//	                                         ^----Service is back-----'
 
-const (
-	// keepUnused is how long a lease is kept without a Service. After a release, Kea gives a Service that is created
-	// again another address.
-	keepUnused = 10 * time.Minute
-	// releaseTime is how long speakers have to release a lease. If none does, it expires.
-	releaseTime = 30 * time.Second
-	// reportPatience is how long the last report about a lease counts while no speaker has one. A new owner needs
-	// half a minute to find that the server is away.
-	reportPatience = 45 * time.Second
-)
+// reportPatience is how long the last report about a lease counts while no speaker has one. A new owner needs half a
+// minute to find that the server is away.
+const reportPatience = 45 * time.Second
 
 // Reasons of events.
 const (
-	eventLeaseChanged = "LeaseChanged"
-	eventLeased       = "Leased"
-	eventNotLeased    = "NotLeased"
+	eventLeaseChanged  = "LeaseChanged"
+	eventHostNameTaken = "HostNameTaken"
+	eventLeased        = "Leased"
+	eventNotLeased     = "NotLeased"
 )
 
 // leasePart keeps the leases of all pools, and derives service.ConditionLeased from them.
@@ -53,26 +47,52 @@ func newLeasePart(base basePart) *leasePart {
 
 // leaseTable contains the leases of a pool. Each lasts while a Service holds its address, whatever the pool says now.
 type leaseTable struct {
-	uid    types.UID // of the pool
-	pool   string
-	dhcp   *config.DHCP
-	leases map[string]*lease // by MAC address
+	uid      types.UID // of the pool
+	pool     string
+	dhcp     *config.DHCP
+	renumber bool
+	leases   map[string]*lease // by MAC address
+	declined []v1beta1.DeclinedAddress
 }
 
 // lease is a lease of the DHCP server, or the request for one.
 type lease struct {
 	v1beta1.PoolLease
-	services []*serviceState // that hold the address or wait for it; the first one gives the lease its names
+	table    *leaseTable
+	services []*serviceState // that hold the address or wait for it
 	ordered  bool            // they wait
+	queued   bool            // it is not listed until the pool has room
+	taken    bool            // a host outside the cluster had the address first
 
-	report      reports.Lease // the last one; its State is empty without a report
-	unreported  time.Time     // since when no speaker has had a report; zero while one has
-	failedSince time.Time     // since when Services have waited for it although the request has failed, or zero
+	progress
+	naming
 }
 
-func (l *lease) addr() netip.Addr {
-	addr, _ := netip.ParseAddr(l.Address) // the zero Addr means none
+// progress is what is known about the speakers' work on a lease. Each time is zero while it does not apply.
+type progress struct {
+	report        reports.Lease // the last one; its State is empty without a report
+	unreported    time.Time     // since when no speaker has had a report
+	failedSince   time.Time     // since when Services have waited for it although the request has failed
+	replacedSince time.Time     // since when its interface has had another subnet
+}
+
+func (l *lease) addr() netip.Addr { return addrOf(l.Address) }
+
+// addrOf parses an address. The zero Addr means none.
+func addrOf(text string) netip.Addr {
+	addr, _ := netip.ParseAddr(text)
 	return addr
+}
+
+// stamp returns a time as the API stores it.
+func stamp(now time.Time) *metav1.Time { return new(metav1.NewTime(now.Truncate(time.Second))) }
+
+// fails reports whether the last report is about a failure.
+func (l *lease) fails() bool { return l.report.State != "" && l.report.State != v1beta1.LeaseBound }
+
+// isBound reports whether the server grants the address that the Services have and keep.
+func (l *lease) isBound() bool {
+	return l.report.State == v1beta1.LeaseBound && l.report.Address == l.Address && !l.ordered && !l.taken
 }
 
 // abandoned reports whether no speaker has had a report for too long.
@@ -85,6 +105,7 @@ type leaseFacts struct {
 	cluster   string          // the UID of kube-system
 	nodeNames map[string]bool // which are host names too
 	reports   reports.Leases
+	subnets   reports.IPv4Subnets
 	now       time.Time
 }
 
@@ -94,23 +115,29 @@ func (p *leasePart) update(f *facts) time.Duration {
 		return 0
 	}
 	p.updateTables(f.pools, f.objects)
-	nodeNames := map[string]bool{}
-	for _, n := range f.nodes {
-		nodeNames[firstLabel(n.Name)] = true
+	known := leaseFacts{cluster: f.cluster, nodeNames: map[string]bool{}, now: f.now}
+	if len(p.tables) > 0 {
+		known.reports, known.subnets = f.speakers.Leases(), f.speakers.IPv4Subnets()
+		for _, n := range f.nodes {
+			known.nodeNames[firstLabel(n.Name)] = true
+		}
 	}
-	return p.updateLeases(leaseFacts{f.cluster, nodeNames, f.speakers.Leases(), f.now})
+	return p.updateLeases(known)
 }
 
 // addStatus lists the leases of a pool. One without a table keeps those that it shows, so that speakers renew them.
 func (p *leasePart) addStatus(pool *v1beta1.IPAddressPool, s *v1beta1.IPAddressPoolStatus) {
 	t := p.tables[pool.Name]
 	if t == nil {
-		s.Leases = pool.Status.Leases
+		s.Leases, s.Declined = pool.Status.Leases, pool.Status.Declined
 		return
 	}
 	for _, l := range t.sorted() {
-		s.Leases = append(s.Leases, l.PoolLease)
+		if !l.queued {
+			s.Leases = append(s.Leases, l.PoolLease)
+		}
 	}
+	s.Declined = slices.Clone(t.declined)
 }
 
 // updateTables keeps a table for each pool that has DHCP or leases. A new one starts with those in the pool's status.
@@ -124,11 +151,13 @@ func (p *leasePart) updateTables(pools []config.Pool, objects map[queueKey]confi
 				continue
 			}
 			t = &leaseTable{uid: o.GetUID(), pool: pool.Name, leases: map[string]*lease{}}
+			t.declined = slices.Clone(o.shown.Declined)
 			for _, l := range o.shown.Leases {
-				t.leases[l.MAC] = &lease{PoolLease: l}
+				t.leases[l.MAC] = &lease{PoolLease: l, table: t, taken: l.Address != "" && l.Declined == l.Address}
 			}
 		}
 		t.dhcp = cmp.Or(pool.DHCP, &config.DHCP{MaxLeases: v1beta1.MaxLeases})
+		t.renumber = pool.Renumber
 		p.tables[pool.Name] = t
 	}
 }
@@ -148,17 +177,39 @@ func (p *leasePart) updateLeases(f leaseFacts) (again time.Duration) {
 		p.matchLeases(f.cluster)
 	}
 	for _, t := range p.tables {
-		t.retire(f.now)
+		t.forgetDeclines(f.now)
+		t.retire(f)
+		t.admit(f.now)
 	}
 	all = p.sortedLeases()
-	p.nameLeases(f.nodeNames)
-	p.updateLeased(all, f.now)
 	for _, l := range all {
-		for _, at := range l.deadlines() {
-			again = sooner(again, at.Sub(f.now))
+		l.followSubnet(f)
+		p.updateDeclined(l, f.now)
+		l.Assist = l.needsAssistance(f.now)
+	}
+	p.nameLeases(all, f.nodeNames)
+	p.updateLeased(all, f.now)
+	return p.untilDeadline(f.now)
+}
+
+// untilDeadline returns after which time something can change by itself; 0 for never.
+func (p *leasePart) untilDeadline(now time.Time) (again time.Duration) {
+	for _, t := range p.tables {
+		deadlines := t.declineDeadlines()
+		for _, l := range t.leases {
+			deadlines = append(deadlines, l.deadlines()...)
+		}
+		for _, at := range deadlines {
+			again = sooner(again, at.Sub(now))
 		}
 	}
 	return again
+}
+
+// needsAssistance reports whether the owner of an address in use fails to renew its lease.
+func (l *lease) needsAssistance(now time.Time) bool {
+	inUse := l.services != nil && !l.ordered && !l.taken && !l.lost()
+	return inUse && (l.fails() || l.report.Assists || l.abandoned(now))
 }
 
 func (t *leaseTable) sorted() []*lease {
@@ -170,17 +221,6 @@ func (p *leasePart) sortedLeases() (all []*lease) {
 		all = append(all, p.tables[name].sorted()...)
 	}
 	return all
-}
-
-// replaces declines the lease of an address. Its Services move when the DHCP server grants another one.
-func (p *leasePart) replaces(addr netip.Addr) bool {
-	for _, t := range p.tables {
-		if l := t.withAddress(addr); l != nil && l.services != nil {
-			l.Declined = addr.String()
-			return true
-		}
-	}
-	return false
 }
 
 // withAddress returns the lease that has an address, or nil. If a server has granted it twice, it prefers one in use.
@@ -208,7 +248,8 @@ func (p *leasePart) matchLeases(cluster string) {
 	}
 	for _, s := range p.state.alloc.Supplied() {
 		if t := p.tables[s.Pool]; t.withAddress(s.Addr) == nil { // the pool's status is lost or late
-			t.leaseFor(p.oldestFirst(p.state.alloc.Confirm(s.Addr, s.Pool)), cluster).Address = s.Addr.String()
+			l := t.leaseFor(p.oldestFirst(p.state.alloc.Confirm(s.Addr, s.Pool)), cluster)
+			l.Address, l.queued = s.Addr.String(), false
 		}
 	}
 	for _, o := range p.state.alloc.Orders() {
@@ -236,12 +277,12 @@ func (t *leaseTable) leaseFor(services []*serviceState, cluster string) *lease {
 	for n := 0; l == nil || l.services != nil; n++ {
 		mac := macOf(cluster, t.pool, req.Key, req.Sharing.Key, n)
 		if t.leases[mac] == nil {
-			t.leases[mac] = &lease{PoolLease: v1beta1.PoolLease{MAC: mac}}
+			t.leases[mac] = &lease{PoolLease: v1beta1.PoolLease{MAC: mac}, table: t, queued: true}
 		}
 		l = t.leases[mac]
 	}
 	if l.ReleasedAt != nil { // the server may have given the address to another host
-		*l = lease{PoolLease: v1beta1.PoolLease{MAC: l.MAC}}
+		*l = lease{PoolLease: v1beta1.PoolLease{MAC: l.MAC}, table: t}
 	}
 	l.services = services
 	return l
@@ -250,11 +291,8 @@ func (t *leaseTable) leaseFor(services []*serviceState, cluster string) *lease {
 // applyReport reads what speakers report about a lease. If the server has granted another address, the lease takes it,
 // and its Services move.
 func (p *leasePart) applyReport(l *lease, f leaseFacts) {
-	if declined, err := netip.ParseAddr(l.Declined); err != nil || p.obstacle(declined) == "" {
-		l.Declined = ""
-	}
 	report, exists := f.reports.About(l.MAC, l.Address)
-	if !exists {
+	if !exists || l.queued {
 		if l.unreported = cmp.Or(l.unreported, f.now); l.abandoned(f.now) {
 			l.report = reports.Lease{}
 		}
@@ -271,13 +309,11 @@ func (p *leasePart) applyReport(l *lease, f leaseFacts) {
 		l.report = reports.Lease{}
 	case granted == l.addr():
 		l.Expires = nil
-	case p.obstacle(granted) != "":
-		l.Declined = granted.String()
-	default:
+	case p.obstacle(granted) == "":
 		if !l.ordered && l.services != nil {
-			p.moveServices(l.addr(), granted)
+			p.moveServices(l, granted)
 		}
-		l.Address, l.Declined, l.Expires = granted.String(), "", nil
+		l.Address, l.Expires, l.taken = granted.String(), nil, false
 	}
 }
 
@@ -291,60 +327,27 @@ func (p *leasePart) obstacle(addr netip.Addr) string {
 	return "it is in no subnet of the nodes"
 }
 
-func (p *leasePart) moveServices(from, to netip.Addr) {
-	for _, e := range p.statesOf(p.state.alloc.Replace(from, to)) {
-		e.note(eventLeaseChanged, "%v is replaced by %v, which the DHCP server has granted instead: to keep an "+
-			"address, reserve it in the server", from, to)
+func (p *leasePart) moveServices(l *lease, to netip.Addr) {
+	why := "which the DHCP server has granted instead: to keep an address, reserve it in the server"
+	if l.MoveTo != "" {
+		why = "because the pool is now on another subnet"
+	}
+	for _, e := range p.statesOf(p.state.alloc.Replace(l.addr(), to)) {
+		e.note(eventLeaseChanged, "%v is replaced by %v, %s", l.addr(), to, why)
 		p.state.allocate(e)
 	}
 }
 
-// retire releases and removes the leases without Services. They make room early if the pool has more than it may.
-func (t *leaseTable) retire(now time.Time) {
-	stamp := new(metav1.NewTime(now.Truncate(time.Second))) // the API has no shorter times
-	var unused []*lease
-	released := 0
-	for _, l := range t.sorted() {
-		switch {
-		case l.services != nil:
-			l.UnusedSince, l.ReleasedAt = nil, nil
-		case l.ReleasedAt == nil:
-			l.UnusedSince = cmp.Or(l.UnusedSince, stamp)
-			unused = append(unused, l)
-		case now.Sub(l.ReleasedAt.Time) >= releaseTime || released == v1beta1.MaxLeases:
-			delete(t.leases, l.MAC)
-		default:
-			released++
-		}
-	}
-	slices.SortStableFunc(unused, func(x, y *lease) int { return x.UnusedSince.Compare(y.UnusedSince.Time) })
-	excess := len(t.leases) - released - t.dhcp.MaxLeases
-	for i, l := range unused {
-		if i < excess || !now.Before(l.keptUntil()) {
-			l.ReleasedAt = stamp
-		}
-	}
-}
-
-// keptUntil returns when an unused lease is released. A request stays only until its answer can have arrived.
-func (l *lease) keptUntil() time.Time {
-	if l.Address == "" {
-		return l.UnusedSince.Add(releaseTime)
-	}
-	return l.UnusedSince.Add(keepUnused)
-}
-
 // deadlines returns the times at which a lease or its condition can change by itself.
 func (l *lease) deadlines() []time.Time {
+	all := []time.Time{l.replacedSince.Add(subnetPatience)}
 	switch {
 	case l.ReleasedAt != nil:
-		return []time.Time{l.ReleasedAt.Add(releaseTime)}
+		return append(all, l.ReleasedAt.Add(releaseTime), l.ReleasedAt.Add(releasePatience))
 	case l.UnusedSince != nil:
-		return []time.Time{l.keptUntil()}
-	}
-	all := []time.Time{l.unreported.Add(reportPatience), l.failedSince.Add(orderPatience)}
-	if l.Expires != nil {
+		return append(all, l.UnusedSince.Add(keepUnused))
+	case l.Expires != nil:
 		all = append(all, l.Expires.Time)
 	}
-	return all
+	return append(all, l.unreported.Add(reportPatience), l.failedSince.Add(orderPatience))
 }

@@ -228,15 +228,22 @@ func TestUnusedLeasesAreKeptAndThenReleased(t *testing.T) {
 	if l.after(keepUnused); first.ReleasedAt == nil {
 		t.Error("the lease is not released")
 	}
-	if l.after(releaseTime); len(l.part.sortedLeases()) > 0 {
+	if l.after(time.Hour); len(l.part.sortedLeases()) == 0 {
+		t.Error("the lease no longer counts, although no speaker has released it")
+	}
+	l.facts.reports[first.MAC][0].State = v1beta1.LeaseReleased
+	if l.after(0); len(l.part.sortedLeases()) > 0 {
 		t.Error("the lease is not removed")
 	}
 	for i := range 1000 { // so many leases would empty the server's range
 		l.remove(l.add(balanced(fmt.Sprint("s", i), 0)))
 	}
-	kept := slices.DeleteFunc(l.part.sortedLeases(), func(one *lease) bool { return one.ReleasedAt != nil })
-	if len(kept) != 2 || len(l.part.sortedLeases()) > 3+v1beta1.MaxLeases {
-		t.Errorf("%d of %d leases are not released", len(kept), len(l.part.sortedLeases()))
+	if n := len(l.part.sortedLeases()); n != 2 {
+		t.Errorf("the pool has %d leases", n)
+	}
+	l.add(web)
+	if l.after(releasePatience); l.of(web).queued {
+		t.Error("leases whose release is never reported count for ever")
 	}
 }
 
@@ -246,7 +253,7 @@ func TestHostNamesAreUnique(t *testing.T) {
 	second.Namespace = "other"
 	long := strings.Repeat("x", 63)
 	for svc, want := range map[*corev1.Service]string{
-		l.add(second): "web-*", l.add(balanced("web", 0)): "web", l.add(balanced("n1", 2)): "n1-*",
+		l.add(second): "web", l.add(balanced("web", 0)): "web-*", l.add(balanced("n1", 2)): "n1-*",
 		l.add(balanced(long, 3)): long,
 	} {
 		one := l.of(svc)
@@ -257,6 +264,36 @@ func TestHostNamesAreUnique(t *testing.T) {
 	l = newLeasing(t, usualDHCP)
 	if name := l.of(l.add(balanced(long, 0))).Hostname; len(name) != 63 {
 		t.Errorf("a long host name is %s", name)
+	}
+}
+
+func TestLeaseKeepsItsHostName(t *testing.T) {
+	l := newLeasing(t, config.DHCP{MaxLeases: 20, Hostname: "{name}"})
+	web, rival := l.add(sharing(balanced("web", 2), 80)), balanced("web", 0)
+	l.grant(web, "192.0.2.50")
+	joins := l.add(sharing(balanced("older", 1), 81))
+	l.says("when an older Service shares the lease", web, "192.0.2.50", "host name web.lan")
+	l.remove(joins)
+
+	l.remove(web)
+	rival.Namespace = "other"
+	l.grant(l.add(rival), "192.0.2.51")
+	l.says("when it is created again", l.add(web), "192.0.2.50", "host name web.lan")
+	if notes := l.services[keyOf(rival)].notes; len(notes) != 1 || notes[0].reason != eventHostNameTaken {
+		t.Errorf("the events of the other Service are %v", notes)
+	}
+
+	l.remove(web)
+	web = l.add(balanced("web", 3))
+	l.grant(web, "192.0.2.52")
+	l.says("with another lease", web, "192.0.2.52", "host name web.lan")
+
+	l.remove(web)
+	l.after(keepUnused)
+	l.says("when the name is free", rival, "192.0.2.51", "host name web-")
+	l.remove(rival)
+	if name := l.of(l.add(rival)).Hostname; name != "web" {
+		t.Errorf("the other Service is created again, and gets the name %s", name)
 	}
 }
 

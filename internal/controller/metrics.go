@@ -2,6 +2,7 @@ package controller
 
 import (
 	"math/big"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -121,7 +122,8 @@ func (m *metrics) countEvent(t event) {
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.services, m.reachability, m.addresses, m.inUse, m.outside, m.ofNodes, m.ports, m.objects} {
+	own := []*prometheus.Desc{m.services, m.reachability, m.addresses, m.inUse, m.outside, m.ofNodes, m.ports, m.objects}
+	for _, d := range append(own, partMetrics...) {
 		ch <- d
 	}
 	if m.perService != nil {
@@ -152,8 +154,15 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	if m.perService != nil {
 		shown = m.perService.read(m.controller.state)
 	}
+	var ofParts []prometheus.Metric
+	for _, p := range m.controller.state.parts {
+		ofParts = append(ofParts, p.metrics(time.Now())...)
+	}
 	m.controller.mu.Unlock()
 
+	for _, one := range ofParts {
+		ch <- one
+	}
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}

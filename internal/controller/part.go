@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,7 +42,11 @@ type part interface {
 	condition(e *serviceState) *metav1.Condition
 	// addStatus adds the part's fields to the status of a pool.
 	addStatus(pool *v1beta1.IPAddressPool, s *v1beta1.IPAddressPoolStatus)
+	// metrics returns the part's series of partMetrics.
+	metrics(now time.Time) []prometheus.Metric
 }
+
+var partMetrics = []*prometheus.Desc{leasesMetric}
 
 // newParts returns all parts.
 func newParts(b *state) []part {
@@ -78,6 +83,7 @@ func (basePart) keeps(*serviceState) service.Addresses                          
 func (basePart) replaces(netip.Addr) bool                                       { return false }
 func (basePart) condition(*serviceState) *metav1.Condition                      { return nil }
 func (basePart) addStatus(*v1beta1.IPAddressPool, *v1beta1.IPAddressPoolStatus) {}
+func (basePart) metrics(time.Time) []prometheus.Metric                          { return nil }
 
 // facts is what parts read, apart from the state.
 type facts struct {

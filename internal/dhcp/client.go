@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/netip"
 	"sync"
-	"time"
 
 	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
@@ -17,32 +16,11 @@ import (
 	"heraldlb.io/herald/internal/network"
 )
 
-// Request says what to do about one lease.
-type Request struct {
-	On       network.Interface
-	Hostname string     // empty for none
-	Addr     netip.Addr // the address to keep; the zero Addr to get any
-	Declined netip.Addr // an address that must not be taken, even if it is Addr
-	Release  bool       // give Addr back
-}
-
-func (r Request) equal(o Request) bool {
-	return r.On.Equal(o.On) && r.Hostname == o.Hostname && r.Addr == o.Addr && r.Declined == o.Declined &&
-		r.Release == o.Release
-}
-
-// Result is the result of the last attempt to get or renew a lease.
-type Result struct {
-	State v1beta1.LeaseState
-
-	// If the State is Bound:
-	Addr, Server netip.Addr
-	Domain       string // a valid DNS name, or empty
-
-	// Otherwise:
-	Message string    // a clause
-	Expires time.Time // when the lease ends; zero if that is unknown
-}
+// The types that the Client shares with the planner.
+type (
+	Request = network.LeaseRequest
+	Result  = network.LeaseResult
+)
 
 // UserOf returns who uses an address, such as "Node n1", or an empty text. It is called from several goroutines.
 type UserOf func(netip.Addr) string
@@ -62,10 +40,10 @@ type Client struct {
 	reclaim map[*lease]netip.Addr // see Reclaims
 }
 
-// New returns a Client without leases.
-func New(logger log.Logger, reg prometheus.Registerer) *Client {
-	const help = "Attempts of this node to get or renew a DHCP lease, by result: Bound, or the reason of the " +
-		"condition heraldlb.io/Leased."
+// New returns a Client without leases. dial is Dial, except in tests.
+func New(logger log.Logger, reg prometheus.Registerer, dial func(name string) (Conn, error)) *Client {
+	const help = "Attempts of this node to get, renew or release a DHCP lease, by result: Bound, Released, or " +
+		"the reason of the condition heraldlb.io/Leased."
 	c := &Client{
 		logger:   logger,
 		attempts: metrics.Factory{Registerer: reg}.CounterVec("herald_dhcp_attempts_total", help, "result"),
@@ -86,7 +64,7 @@ func (c *Client) Set(requests map[network.MAC]Request, userOf UserOf) {
 	defer c.mu.Unlock()
 	c.userOf = userOf
 	for mac, l := range c.leases {
-		if r, wanted := requests[mac]; !wanted || !r.equal(l.Request) {
+		if r, wanted := requests[mac]; !wanted || !r.Equal(l.Request) {
 			l.stop()
 			delete(c.leases, mac)
 			delete(c.results, mac)
@@ -166,9 +144,12 @@ func (c *Client) record(l *lease, r Result) {
 	c.results[l.mac] = r
 	idle.Notify(c.changed)
 	logger := log.With(c.logger, "mac", l.mac, "hostname", l.Hostname, "if", l.On.Name)
-	if r.State == v1beta1.LeaseBound {
+	switch r.State {
+	case v1beta1.LeaseBound:
 		level.Info(logger).Log("msg", "the DHCP server grants the lease", "ip", r.Addr, "server", r.Server)
-	} else {
-		level.Warn(logger).Log("msg", "cannot get or renew the DHCP lease; retrying", "reason", r.State, "err", r.Message)
+	case v1beta1.LeaseReleased:
+		level.Info(logger).Log("msg", "released the DHCP lease")
+	default:
+		level.Warn(logger).Log("msg", "the exchange with the DHCP server has failed; retrying", "reason", r.State, "err", r.Message)
 	}
 }

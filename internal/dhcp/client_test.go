@@ -1,6 +1,7 @@
 package dhcp
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -36,8 +37,9 @@ func TestLeaseIsRenewedAndReleased(t *testing.T) {
 		if n.reports("Bound") != first || len(n.Changed()) > 0 {
 			t.Error("a renewal has changed the result")
 		}
-		n.ask(Request{Addr: addr(mine), Release: true})
-		n.sends(time.Hour, "REQUEST "+mine, "RELEASE "+mine)
+		n.ask(Request{Addr: addr(mine), Action: network.ReleaseLease})
+		n.sends(time.Hour, "DISCOVER "+mine, "RELEASE "+mine)
+		n.reports("Released")
 	})
 }
 
@@ -123,7 +125,7 @@ func TestSilenceIsExplained(t *testing.T) {
 	})
 }
 
-func TestWrongOffersAreDeclined(t *testing.T) {
+func TestWrongOffersAreNotTakenAndOnlyTheNamedOneIsDeclined(t *testing.T) {
 	for offer, why := range map[string]string{
 		"192.0.2.11": "used by this node", "192.0.2.12": "used by Node n2", "192.0.2.1": "used by the gateway",
 		"192.0.2.3": "used by the gateway", "192.0.2.2": "used by the server", "192.0.2.0": "network or broadcast",
@@ -145,7 +147,7 @@ func TestWrongOffersAreDeclined(t *testing.T) {
 			sent := strings.Join(n.after(15*time.Second), ",")
 			n.reports(why)
 			sent += strings.Join(n.after(time.Hour), ",")
-			if strings.Contains(sent, "REQUEST") || strings.Count(sent, "DECLINE "+offer) != maxDeclines {
+			if strings.Contains(sent, "REQUEST") || strings.Count(sent, "DECLINE") != map[string]int{another: declineRepeats}[offer] {
 				t.Errorf("for %s, it sent %.200s", offer, sent)
 			}
 			n.serve(&server{free: []string{offer, mine}, options: router}, &server{self: "192.0.2.4", free: []string{mine}})
@@ -153,6 +155,55 @@ func TestWrongOffersAreDeclined(t *testing.T) {
 			n.reports("Bound " + mine)
 		})
 	}
+}
+
+func TestServerThatRepeatsAWrongOfferIsAskedForAnotherAddress(t *testing.T) {
+	inLAN(t, func(n *lan) {
+		s := &server{free: []string{"192.0.2.12"}}
+		for host := range 256 {
+			s.free = append(s.free, fmt.Sprint("192.0.2.", host))
+		}
+		n.serve(s)
+		n.ask(Request{})
+		sent := strings.Join(n.after(5*time.Second), ",")
+		if n.reports("Bound"); strings.Contains(sent, "DECLINE") {
+			t.Errorf("it sent %s", sent)
+		}
+	})
+}
+
+func TestLeaseReturnsToTheAddressOfItsService(t *testing.T) {
+	inLAN(t, func(n *lan) {
+		const held = "192.0.2.12" // ask says that it is in use, as the Service's own address is
+		n.serve(&server{free: []string{another}})
+		n.ask(Request{Addr: addr(held)})
+		n.after(time.Minute)
+		n.reports("Bound " + another) // which the controller refuses
+		n.serve(&server{free: []string{held}})
+		n.after(time.Minute)
+		n.reports("Bound " + held)
+	})
+}
+
+func TestReleaseFindsAnAddressThatNoNodeKnows(t *testing.T) {
+	inLAN(t, func(n *lan) {
+		n.ask(Request{Action: network.ReleaseLease})
+		n.after(23 * time.Second)
+		n.reports("NoServer")
+		n.serve(&server{leased: mine, free: []string{mine}})
+		n.sends(time.Hour, "DISCOVER", "RELEASE "+mine)
+		n.reports("Released")
+	})
+}
+
+func TestNodeThatAssistsTakesNoOtherAddress(t *testing.T) {
+	inLAN(t, func(n *lan) {
+		n.serve(&server{free: []string{another}, authoritative: true})
+		n.ask(Request{Action: network.RenewLease, Addr: addr(mine)})
+		if sent := slices.Compact(n.after(time.Minute)); !slices.Equal(sent, []string{"REQUEST " + mine}) {
+			t.Errorf("it sent %q", sent)
+		}
+	})
 }
 
 func TestAddressOfAnotherHostIsReplaced(t *testing.T) {

@@ -10,6 +10,7 @@
 //
 // Servers answer a usual renewal (RFC 2131, 4.3.2, RENEWING) at the leased address, which the node's kernel does not have.
 //
-// The package trusts no server: it declines addresses that are in use or outside the subnet, and nothing that a server
-// sends makes it ask faster. It must never change an interface, nor use the lease of the node itself. It needs NET_RAW.
+// The package trusts no server: it takes no address that is in use or outside the subnet, and nothing that a server
+// sends makes it ask faster. It must never change an interface, use the lease of the node itself, or decline an address
+// that the request does not name. It needs NET_RAW.
 package dhcp

@@ -1,15 +1,11 @@
 package dhcp
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
-	"go4.org/netipx"
 )
 
 // This file contains the exchanges of one message and its answers.
@@ -48,18 +44,15 @@ func (l *lease) confirm(ctx context.Context, link *link) (ack *reply, refused bo
 	return nil, refused
 }
 
-// offers is what servers have answered to a DISCOVER.
-type offers struct {
-	offer    *reply // the one to take, or nil
-	declined string // why one was declined, as a clause
-	// These are servers that have answered an INFORM with the node's MAC address, and with that of the lease.
-	answersNode, answersLease netip.Addr
-}
+// informed are the servers that have answered an INFORM with the node's MAC address, and with that of the lease.
+type informed struct{ answersNode, answersLease netip.Addr }
 
-// discover asks for offers. If the lease has an address, it prefers an offer of that one.
-func (l *lease) discover(ctx context.Context, t *transaction) (found offers) {
+// discover asks for offers, and passes each to consider until that returns true.
+func (l *lease) discover(ctx context.Context, t *transaction, consider func(offer *reply) bool) (found informed) {
 	m := l.message(dhcpv4.MessageTypeDiscover)
-	if l.keeps() {
+	if l.suggested.IsValid() {
+		withAddress(l.suggested)(m)
+	} else if l.keeps() {
 		withAddress(l.addr)(m)
 	}
 	send := func(n int) {
@@ -75,60 +68,11 @@ func (l *lease) discover(ctx context.Context, t *transaction) (found offers) {
 			found.answersLease = r.server
 		case r.kind == dhcpv4.MessageTypeAck:
 			found.answersNode = r.server
-		case r.kind != dhcpv4.MessageTypeOffer || r.client != l.mac:
-		case l.consider(t, r, &found):
+		case r.kind == dhcpv4.MessageTypeOffer && r.client == l.mac && consider(r):
 			return found
-		default:
-			t.endWithin(offerPatience)
 		}
 	}
 	return found
-}
-
-// consider adds an offer to found, or declines it. It reports whether no other offer can be better.
-func (l *lease) consider(t *transaction, offer *reply, found *offers) (best bool) {
-	if l.keeps() && offer.addr == l.addr {
-		found.offer = offer
-		return true
-	}
-	why := l.whyUnusable(offer, t.link.gateway())
-	if why == "" {
-		found.offer = cmp.Or(found.offer, offer)
-		return !l.keeps()
-	}
-	// The address is not requested first, so that the server never assigns it, nor the host name.
-	if found.declined == "" && l.declines < maxDeclines {
-		l.declines++
-		t.send(l.message(dhcpv4.MessageTypeDecline, withAddress(offer.addr), withServer(offer.server)))
-	}
-	found.declined = fmt.Sprintf("DHCP server %v offers %v on %s, but %s", offer.server, offer.addr, l.On.Name, why)
-	return false
-}
-
-// whyUnusable returns why an offered address must not be taken, as a clause, or an empty text.
-func (l *lease) whyUnusable(offer *reply, gateway netip.Addr) string {
-	addr := offer.addr
-	at := slices.IndexFunc(l.On.Subnets, func(subnet netip.Prefix) bool { return subnet.Contains(addr) })
-	switch {
-	case at < 0 || !addr.IsGlobalUnicast():
-		return "it is outside the subnets of the interface"
-	case addr == l.On.Subnets[at].Addr() || addr == netipx.PrefixLastIP(l.On.Subnets[at]):
-		return "it is the network or broadcast address"
-	case addr == gateway || slices.Contains(offer.routers, addr):
-		return "it is used by the gateway"
-	case addr == offer.server:
-		return "it is used by the server itself"
-	case addr == l.Declined:
-		return "it is in use"
-	}
-	user := l.client.user(addr)
-	switch {
-	case user != "":
-		return "it is used by " + user
-	case addr == l.On.IPv4:
-		return "it is used by this node"
-	}
-	return ""
 }
 
 // request takes an offer. It ignores other servers: dnsmasq sends a NAK when a client selects another one.

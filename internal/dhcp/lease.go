@@ -7,8 +7,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/insomniacslk/dhcp/dhcpv4"
-
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/network"
@@ -33,9 +31,6 @@ const (
 	maxRounds = 8
 	// declinePatience is how long an attempt goes on to ask a server whose offers cannot be used.
 	declinePatience = 12 * time.Second
-	// maxDeclines is how many DECLINEs are sent until a lease is granted. Some servers block each address for a day,
-	// so more could use up the range that other hosts need.
-	maxDeclines = 3
 )
 
 // lease is the client for one Request. Only the goroutine of run uses the fields below stop.
@@ -46,6 +41,7 @@ type lease struct {
 	stop   func()
 
 	addr       netip.Addr // that the server last granted, or else Request.Addr
+	suggested  netip.Addr // see suggestNear
 	expires    time.Time  // zero if it is unknown
 	renewal    time.Duration
 	declines   int
@@ -57,20 +53,19 @@ func (l *lease) run(ctx context.Context) {
 	wait, pause := rand.N(spread), minPause
 	for idle.Sleep(ctx, wait) {
 		result := l.attempt(ctx)
-		if l.Release {
-			return
-		}
 		if result.State == v1beta1.LeaseBound {
 			wait, pause = l.renewal, minPause
 		} else {
 			result.Expires = l.expires
 			wait, pause = pause, min(2*pause, maxPause)
 		}
-		l.client.record(l, result)
+		if l.client.record(l, result); result.State == v1beta1.LeaseReleased {
+			return
+		}
 	}
 }
 
-// attempt renews the lease, or else asks for one.
+// attempt carries out the Request once.
 func (l *lease) attempt(ctx context.Context) Result {
 	link, err := l.client.links.use(l.On.Name)
 	if err != nil {
@@ -78,20 +73,21 @@ func (l *lease) attempt(ctx context.Context) Result {
 	}
 	defer l.client.links.done(link)
 	defer l.client.setReclaiming(l, false)
+	if l.Action == network.ReleaseLease {
+		return l.release(ctx, link)
+	}
 	if l.keeps() {
 		ack, refused := l.confirm(ctx, link)
 		switch {
-		case ack != nil && l.Release:
-			l.sendRelease(link, ack)
-			return Result{}
 		case ack != nil:
 			return l.bind(ack)
 		case refused:
+			l.addr = l.Addr
 			l.client.setReclaiming(l, true)
 		}
 	}
-	if l.Release {
-		return Result{} // the server has no lease, or is away
+	if l.Action == network.RenewLease {
+		return Result{State: v1beta1.LeaseNoServer, Message: "no DHCP server renews it on " + l.On.Name}
 	}
 	return l.acquire(ctx, link)
 }
@@ -99,9 +95,15 @@ func (l *lease) attempt(ctx context.Context) Result {
 // keeps reports whether the lease has an address that it wants to keep.
 func (l *lease) keeps() bool { return l.addr.IsValid() && l.addr != l.Declined }
 
+// isOwn reports whether the lease wants to keep an address. The controller may have refused the last one that was granted.
+func (l *lease) isOwn(addr netip.Addr) bool {
+	return (addr == l.addr || addr == l.Addr) && addr != l.Declined
+}
+
 // acquire asks for an offer and requests it. It starts again if that may help.
 func (l *lease) acquire(ctx context.Context, link *link) (result Result) {
 	began := time.Now()
+	l.suggested = netip.Addr{}
 	for range maxRounds {
 		var again bool
 		result, again = l.round(ctx, link)
@@ -117,21 +119,22 @@ func (l *lease) acquire(ctx context.Context, link *link) (result Result) {
 func (l *lease) round(ctx context.Context, link *link) (result Result, again bool) {
 	t := link.begin()
 	defer t.end()
-	found := l.discover(ctx, t)
+	c := choice{lease: l, t: t}
+	found := l.discover(ctx, t, c.consider)
+	offer := c.best
 	switch {
-	case found.offer == nil && found.declined != "":
-		return Result{State: v1beta1.LeaseOfferDeclined, Message: found.declined}, true
-	case found.offer == nil && t.err != nil:
+	case offer == nil && c.unusable.State != "":
+		return c.unusable, true
+	case offer == nil && t.err != nil:
 		return l.cannotSend(t.err), false
-	case found.offer == nil:
+	case offer == nil:
 		return l.silence(found), false
 	}
-	offer := found.offer
 	refusal := Result{
 		State:   v1beta1.LeaseRequestRefused,
 		Message: fmt.Sprintf("DHCP server %v offers an address on %s, but does not grant it", offer.server, l.On.Name),
 	}
-	if l.keeps() && offer.addr != l.addr && !l.reclaiming { // perhaps only because a ping was answered
+	if l.keeps() && !l.isOwn(offer.addr) && !l.reclaiming { // perhaps only because a ping was answered
 		l.client.setReclaiming(l, true)
 		return refusal, true
 	}
@@ -144,14 +147,14 @@ func (l *lease) round(ctx context.Context, link *link) (result Result, again boo
 
 // bind applies an ACK.
 func (l *lease) bind(ack *reply) Result {
-	l.addr, l.declines = ack.addr, 0
+	l.addr = ack.addr
 	l.expires = time.Now().Add(ack.duration)
 	l.renewal = min(max(ack.renewal, minRenewal), maxRenewal)
 	return Result{State: v1beta1.LeaseBound, Addr: ack.addr, Server: ack.server, Domain: ack.domain}
 }
 
 // silence returns why no server has made an offer, as far as the answers to the INFORMs show it.
-func (l *lease) silence(found offers) Result {
+func (l *lease) silence(found informed) Result {
 	switch {
 	case found.answersLease.IsValid():
 		const format = "DHCP server %v answers on %s, but offers no address, so its range is probably full"
@@ -165,12 +168,4 @@ func (l *lease) silence(found offers) Result {
 
 func (l *lease) cannotSend(err error) Result {
 	return Result{State: v1beta1.LeaseCannotSend, Message: fmt.Sprintf("it cannot send on %s (%v)", l.On.Name, err)}
-}
-
-// sendRelease gives the address back to the server that has sent an ACK. Servers do not answer.
-func (l *lease) sendRelease(link *link, ack *reply) {
-	t := link.begin()
-	defer t.end()
-	m := l.message(dhcpv4.MessageTypeRelease, withServer(ack.server), dhcpv4.WithClientIP(ack.addr.AsSlice()))
-	t.sendTo(m, ack.server, ack.sender)
 }

@@ -13,22 +13,22 @@ import (
 	"heraldlb.io/herald/internal/network"
 )
 
-// conn sends and receives Ethernet frames on one interface.
-type conn interface {
-	// receive waits for a frame to the clients' port. It is valid until the next call.
-	receive() ([]byte, error)
-	send(frame []byte) error
-	// mac returns the MAC address of the interface, and gateway its default router or the zero Addr.
-	mac() network.MAC
-	gateway() netip.Addr
-	// Close ends receive.
+// Conn sends and receives Ethernet frames on one interface.
+type Conn interface {
+	// Receive waits for a frame to the clients' port. It is valid until the next call.
+	Receive() ([]byte, error)
+	Send(frame []byte) error
+	// MAC returns the MAC address of the interface, and Gateway its default router or the zero Addr.
+	MAC() network.MAC
+	Gateway() netip.Addr
+	// Close ends Receive.
 	Close() error
 }
 
 // links are the interfaces on which exchanges run. The filter of a socket costs each packet of the node some time, so
 // there is only one for an interface, and none between renewals.
 type links struct {
-	dial func(name string) (conn, error)
+	dial func(name string) (Conn, error)
 
 	mu   sync.Mutex
 	open map[string]*link
@@ -36,7 +36,7 @@ type links struct {
 
 // link passes the replies on an interface to their transactions.
 type link struct {
-	conn
+	Conn
 	name    string
 	users   int // guarded by links.mu
 	reading sync.WaitGroup
@@ -55,7 +55,7 @@ func (all *links) use(name string) (*link, error) {
 		if err != nil {
 			return nil, err
 		}
-		l = &link{conn: c, name: name, transactions: map[dhcpv4.TransactionID]*transaction{}}
+		l = &link{Conn: c, name: name, transactions: map[dhcpv4.TransactionID]*transaction{}}
 		all.open[name] = l
 		l.reading.Go(func() {
 			l.read()
@@ -92,7 +92,7 @@ func (all *links) done(l *link) {
 // read passes on replies until the socket fails or is closed.
 func (l *link) read() {
 	for {
-		frame, err := l.receive()
+		frame, err := l.Receive()
 		if err != nil {
 			return
 		}
@@ -152,8 +152,8 @@ func (t *transaction) send(m *dhcpv4.DHCPv4) { t.sendTo(m, broadcast, broadcastM
 func (t *transaction) sendTo(m *dhcpv4.DHCPv4, server netip.Addr, via network.MAC) {
 	m.TransactionID, m.NumSeconds = t.id, uint16(time.Since(t.began).Seconds())
 	var frame []byte
-	if frame, t.err = frameOf(m, t.link.mac(), via, server); t.err == nil {
-		t.err = t.link.send(frame)
+	if frame, t.err = frameOf(m, t.link.MAC(), via, server); t.err == nil {
+		t.err = t.link.Send(frame)
 	}
 }
 

@@ -41,14 +41,14 @@ type lan struct {
 }
 
 func newLAN(t *testing.T) *lan {
-	n := &lan{Client: New(log.NewNopLogger(), prometheus.NewRegistry()), t: t}
-	n.links.dial = func(name string) (conn, error) {
+	n := &lan{t: t}
+	n.Client = New(log.NewNopLogger(), prometheus.NewRegistry(), func(name string) (Conn, error) {
 		if name != eth0.Name {
 			return nil, errors.New("no such network interface")
 		}
 		n.open.Add(1)
 		return &wire{lan: n, frames: make(chan []byte, 1000), closed: make(chan struct{})}, nil
-	}
+	})
 	t.Cleanup(n.Close)
 	return n
 }
@@ -101,7 +101,7 @@ func (n *lan) reports(part string) Result {
 	n.t.Helper()
 	r := n.Results()[leaseMAC]
 	got := fmt.Sprint(r.State, " ", r.Message)
-	if r.Addr.IsValid() {
+	if r.Message == "" {
 		got = fmt.Sprint(r.State, " ", r.Addr)
 	}
 	if !strings.Contains(got, part) {
@@ -128,8 +128,8 @@ type wire struct {
 	closed chan struct{}
 }
 
-func (w *wire) mac() network.MAC    { return eth0.MAC }
-func (w *wire) gateway() netip.Addr { return addr("192.0.2.1") }
+func (w *wire) MAC() network.MAC    { return eth0.MAC }
+func (w *wire) Gateway() netip.Addr { return addr("192.0.2.1") }
 
 func (w *wire) Close() error {
 	w.open.Add(-1)
@@ -137,7 +137,7 @@ func (w *wire) Close() error {
 	return nil
 }
 
-func (w *wire) receive() ([]byte, error) {
+func (w *wire) Receive() ([]byte, error) {
 	select {
 	case frame := <-w.frames:
 		return frame, nil
@@ -146,7 +146,7 @@ func (w *wire) receive() ([]byte, error) {
 	}
 }
 
-func (w *wire) send(frame []byte) error {
+func (w *wire) Send(frame []byte) error {
 	m, err := dhcpv4.FromBytes(frame[ethernetLen+ipv4Len+udpLen:])
 	if err != nil || network.MACFrom(frame[6:12]) != eth0.MAC || !m.IsBroadcast() {
 		w.t.Errorf("an invalid frame was sent: %x: %v", frame, err)

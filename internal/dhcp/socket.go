@@ -1,8 +1,11 @@
 package dhcp
 
 import (
+	"bytes"
+	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"time"
 
@@ -21,8 +24,9 @@ import (
 // has no effect on it.
 type socket struct {
 	*packet.Conn
-	ifi *net.Interface
-	buf []byte
+	ifi   *net.Interface
+	buf   []byte
+	local *net.UDPConn // to a server on this node, which does not receive the frames that the node sends; nil without one
 }
 
 const (
@@ -36,7 +40,8 @@ const (
 var filter = slices.Concat(
 	[]bpf.Instruction{bpf.LoadAbsolute{Off: ethernetLen + 9, Size: 1}}, sockets.Require(unix.IPPROTO_UDP),
 	[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtProto}}, sockets.Require(unix.ETH_P_IP),
-	[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtType}}, sockets.Require(unix.PACKET_HOST, unix.PACKET_BROADCAST),
+	[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtType}},
+	sockets.Require(unix.PACKET_HOST, unix.PACKET_BROADCAST, unix.PACKET_OUTGOING),
 	sockets.Untagged(),
 	[]bpf.Instruction{bpf.LoadAbsolute{Off: ethernetLen + 6, Size: 2}, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: 0x3fff}},
 	sockets.Require(0),
@@ -45,28 +50,65 @@ var filter = slices.Concat(
 	[]bpf.Instruction{bpf.RetConstant{Val: maxFrame}},
 )
 
-func dial(name string) (conn, error) {
+// Dial opens a Conn on an interface.
+func Dial(name string) (Conn, error) {
 	ifi, err := net.InterfaceByName(name)
 	if err != nil {
 		return nil, err
 	}
-	s := &socket{ifi: ifi, buf: make([]byte, maxFrame)}
+	s := &socket{ifi: ifi, buf: make([]byte, maxFrame), local: dialLocalServer(ifi)}
+	open := sockets.Incoming
+	if s.local != nil {
+		open = sockets.Passing // its answers leave the interface
+	}
 	err = privilege.With(privilege.NetRaw, func() (err error) {
-		s.Conn, err = sockets.Incoming(ifi, packet.Raw, filter)
+		s.Conn, err = open(ifi, packet.Raw, filter)
 		return err
 	})
 	if err != nil {
+		s.closeLocal()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *socket) receive() ([]byte, error) {
+// dialLocalServer returns a socket to the servers' port at the address of an interface, or nil if no program on this
+// node has that port.
+func dialLocalServer(ifi *net.Interface) *net.UDPConn {
+	table, _ := os.ReadFile("/proc/net/udp") // after any error, other nodes still reach the server
+	if !bytes.Contains(table, fmt.Appendf(nil, ":%04X 00000000:0000", dhcpv4.ServerPort)) {
+		return nil
+	}
+	addrs, _ := ifi.Addrs()
+	for _, a := range addrs {
+		if own, ok := a.(*net.IPNet); ok && own.IP.To4() != nil {
+			c, _ := net.DialUDP("udp4", nil, &net.UDPAddr{IP: own.IP, Port: dhcpv4.ServerPort})
+			return c
+		}
+	}
+	return nil
+}
+
+func (s *socket) closeLocal() {
+	if s.local != nil {
+		s.local.Close()
+	}
+}
+
+func (s *socket) Close() error {
+	s.closeLocal()
+	return s.Conn.Close()
+}
+
+func (s *socket) Receive() ([]byte, error) {
 	n, _, err := s.ReadFrom(s.buf)
 	return s.buf[:n], err
 }
 
-func (s *socket) send(frame []byte) error {
+func (s *socket) Send(frame []byte) error {
+	if s.local != nil {
+		_, _ = s.local.Write(frame[ethernetLen+ipv4Len+udpLen:]) // it fails if the server is for another interface
+	}
 	if err := s.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
 		return err
 	}
@@ -74,5 +116,5 @@ func (s *socket) send(frame []byte) error {
 	return err
 }
 
-func (s *socket) mac() network.MAC    { return network.MACFrom(s.ifi.HardwareAddr) }
-func (s *socket) gateway() netip.Addr { return netmon.Gateway(s.ifi.Index, true) }
+func (s *socket) MAC() network.MAC    { return network.MACFrom(s.ifi.HardwareAddr) }
+func (s *socket) Gateway() netip.Addr { return netmon.Gateway(s.ifi.Index, true) }

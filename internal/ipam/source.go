@@ -72,12 +72,6 @@ type Order struct {
 	Services []types.NamespacedName
 }
 
-// Supplied is an address from the source of a pool, and the Services that hold it and want to keep it.
-type Supplied struct {
-	service.Held
-	Services []types.NamespacedName
-}
-
 // outcome is the result of an order. It is the zero value if the Service has no order, or still waits.
 type outcome struct {
 	supplied service.Held
@@ -104,19 +98,16 @@ func (a *Allocator) Orders() (all []Order) {
 }
 
 // Supplied returns the addresses from sources that Services want to keep, in ascending order.
-func (a *Allocator) Supplied() (all []Supplied) {
+func (a *Allocator) Supplied() (all []service.Held) {
 	if !a.pools.sourced {
 		return nil
 	}
 	for _, t := range a.allocations {
-		if !t.supplied() {
-			continue
-		}
-		if keys := keysOf(t.keepers()); len(keys) > 0 {
-			all = append(all, Supplied{t.held(), keys})
+		if t.supplied() && len(t.keepers()) > 0 {
+			all = append(all, t.held())
 		}
 	}
-	slices.SortFunc(all, func(x, y Supplied) int { return x.Addr.Compare(y.Addr) })
+	slices.SortFunc(all, func(x, y service.Held) int { return x.Addr.Compare(y.Addr) })
 	return all
 }
 

@@ -165,7 +165,7 @@ func checkOrders(r *rapid.T, a *Allocator, limit, quota int) {
 	used, ordering := map[string]int{}, map[string]bool{}
 	for _, s := range a.Supplied() {
 		seen := map[string]bool{}
-		for _, k := range s.Services {
+		for _, k := range a.Confirm(s.Addr, s.Pool) {
 			if !seen[k.Namespace] {
 				seen[k.Namespace] = true
 				used[k.Namespace]++

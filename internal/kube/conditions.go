@@ -37,6 +37,9 @@ func StatusPatch(obj metav1.Object, have, want v1beta1.IPAddressPoolStatus, now 
 	if !equality.Semantic.DeepEqual(have.Leases, want.Leases) {
 		status["leases"] = want.Leases
 	}
+	if !equality.Semantic.DeepEqual(have.Declined, want.Declined) {
+		status["declined"] = want.Declined
+	}
 	if !equality.Semantic.DeepEqual(have.PortsInUse, want.PortsInUse) {
 		status["portsInUse"] = want.PortsInUse
 	}

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -76,7 +77,8 @@ var NotLeased = declareReasons(Problem{
 	Condition: Condition{KindService, service.ConditionLeased}, Check: CheckRequests, Severity: Warning,
 }, []reason{
 	{string(v1beta1.LeaseNoServer), "no DHCP server answers on the node's interface",
-		"start the server, or name the interface of its network in spec.interfaces of the L2Advertisement"},
+		"start the server, or name the interface of its network in spec.interfaces of the L2Advertisement. " +
+			"If it runs on that node, check the node's firewall and whether the range is full"},
 	{string(v1beta1.LeaseNoOffer), "a DHCP server answers, but offers no address",
 		"enlarge the server's range, or reserve an address for the MAC address"},
 	{string(v1beta1.LeaseRequestsDropped), "a DHCP server answers the node, but not the MAC address of the lease",
@@ -88,9 +90,13 @@ var NotLeased = declareReasons(Problem{
 		"check the server's log, and look for a second server on the network"},
 	{string(v1beta1.LeaseCannotSend), "the speaker cannot use the node's interface",
 		"check that the interface is up, and that the speaker has the capability NET_RAW"},
+	{string(v1beta1.LeaseNoNetwork), "the node has no interface on which to ask for a new lease",
+		"name the interface of the clients' network in spec.interfaces of the L2Advertisement, and let it select nodes " +
+			"that have an IPv4 address there"},
+	{string(v1beta1.LeaseSubnetLost), "the address is on no network that the nodes share and the advertisements select",
+		config.LeaseAgain("POOL")},
 	{service.ReasonNotReported, "no speaker asks the DHCP server",
-		"check that the speakers are ready (heraldctl speakers), and that the L2Advertisement of the pool selects a " +
-			"node and an interface with an IPv4 address"},
+		"check that the speakers are ready, and that their links work: heraldctl speakers"},
 	{service.ReasonLeaseExpired, "the lease has ended without a renewal. " +
 		"The Service keeps its address, but the server may give it to another host", ""},
 })

@@ -8,6 +8,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Passing is Incoming for the frames of both directions.
+func Passing(ifi *net.Interface, kind packet.Type, filter []bpf.Instruction) (*packet.Conn, error) {
+	program, err := bpf.Assemble(filter)
+	if err != nil {
+		return nil, err
+	}
+	return packet.Listen(ifi, kind, unix.ETH_P_ALL, &packet.Config{Filter: program})
+}
+
 // Incoming opens a packet socket for the frames that arrive on an interface and pass a filter. It needs CAP_NET_RAW.
 //
 // The socket is for all protocols, so its filter runs before the kernel processes a packet. That costs about 30 ns. A socket of
@@ -18,11 +27,7 @@ func Incoming(ifi *net.Interface, kind packet.Type, filter []bpf.Instruction) (*
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 1},
 		bpf.RetConstant{Val: 0},
 	}
-	program, err := bpf.Assemble(append(notOutgoing, filter...))
-	if err != nil {
-		return nil, err
-	}
-	c, err := packet.Listen(ifi, kind, unix.ETH_P_ALL, &packet.Config{Filter: program})
+	c, err := Passing(ifi, kind, append(notOutgoing, filter...))
 	if err != nil {
 		return nil, err
 	}

@@ -79,7 +79,7 @@ func featureOf(works bool, fault steering.Fault) v1beta1.Feature {
 		f.State = v1beta1.FeatureActive
 	case !fault.Exists():
 		f.State = v1beta1.FeatureStarting
-	case fault.Reason == v1beta1.ReasonNoContainer || fault.Reason == v1beta1.ReasonDisabled:
+	case fault.IsOff():
 		f.State = v1beta1.FeatureOff
 	}
 	return f

@@ -3,6 +3,7 @@ package steering
 import (
 	"net/netip"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -16,6 +17,11 @@ func (f Fault) Error() string { return f.Message }
 
 // Exists reports whether there is a fault.
 func (f Fault) Exists() bool { return f != Fault{} }
+
+// IsOff reports whether the user has turned the feature off.
+func (f Fault) IsOff() bool {
+	return f.Reason == v1beta1.ReasonNoContainer || f.Reason == v1beta1.ReasonDisabled
+}
 
 // Phase is how far the kernel follows the Tables of the speaker.
 type Phase int

@@ -17,8 +17,10 @@ import (
 // NodeLease is how long the leases of nodes last, if they ask for it.
 const NodeLease = time.Hour
 
+func (c Config) first() netip.Addr { return cmp.Or(c.From, First) }
+
 func (c Config) last() netip.Addr {
-	last := First
+	last := c.first()
 	for range cmp.Or(c.Size, 50) - 1 {
 		last = last.Next()
 	}
@@ -36,7 +38,7 @@ func (s *Server) dnsmasqConfig() string {
 	lines := []string{
 		"interface=eth0", "bind-interfaces", "no-resolv", "no-hosts", "domain=" + Domain, "local=/" + Domain + "/",
 		"dhcp-leasefile=" + s.path("leases"),
-		fmt.Sprintf("dhcp-range=%v,%v,%d", First, s.last(), lease),
+		fmt.Sprintf("dhcp-range=%v,%v,%d", s.first(), s.last(), lease),
 		fmt.Sprintf("dhcp-option=option:T1,%d", renewal),
 	}
 	if !s.Hesitant {
@@ -68,7 +70,7 @@ func (s *Server) keaConfig() string {
 	"lease-database": {"type": "memfile", "name": %q, "lfc-interval": 0},
 	"subnet4": [{"id": 1, "subnet": "%v", "pools": [{"pool": "%v-%v"}], "reservations": [%s],
 		"option-data": [{"name": "domain-name", "data": %q}, {"name": "routers", "data": "%v"}]}]
-}}`, lease, NodeLease.Seconds(), renewal, s.path("leases"), netip.PrefixFrom(First, 24).Masked(), First, s.last(),
+}}`, lease, NodeLease.Seconds(), renewal, s.path("leases"), netip.PrefixFrom(s.first(), 24).Masked(), s.first(), s.last(),
 		strings.Join(reserved, ", "), Domain, s.lab.Host(lab.Router).IPv4)
 }
 

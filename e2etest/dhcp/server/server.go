@@ -2,6 +2,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,10 @@ type Config struct {
 	Kea bool
 	// Hesitant makes dnsmasq ignore renewals of leases that it does not know, as Kea always does.
 	Hesitant bool
-	// Size is the number of addresses in the range, which begins at First. The default is 50.
+	// Host runs the server. The default is the router.
+	Host string
+	// From is the first address of the range; the default is First. Size is its length; the default is 50.
+	From netip.Addr
 	Size int
 	// Lease is how long leases last; the default is an hour. dnsmasq has none below two minutes. Those of the nodes
 	// last an hour in any case.
@@ -75,7 +79,8 @@ func (s *Server) Start(ctx context.Context) error {
 		return err
 	}
 	defer log.Close()
-	cmd := s.lab.Command(context.WithoutCancel(ctx), lab.Router, program.Program, args...) // it also ends with the lab
+	host := cmp.Or(s.Host, lab.Router)
+	cmd := s.lab.Command(context.WithoutCancel(ctx), host, program.Program, args...) // it also ends with the lab
 	cmd.Env = append(cmd.Env, "LD_LIBRARY_PATH="+program.LibraryPath,
 		"KEA_PIDFILE_DIR="+s.dir, "KEA_LOCKFILE_DIR="+s.dir, "KEA_DHCP_DATA_DIR="+s.dir)
 	cmd.Stdout, cmd.Stderr = log, log

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"heraldlb.io/herald/internal/cluster"
-	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/service"
 	"heraldlb.io/herald/internal/text"
 )
@@ -55,7 +54,6 @@ func Mismatch(s *cluster.State, addr netip.Addr) string {
 	case subnets == nil:
 		return fmt.Sprintf("the nodes' interfaces have no %s addresses: add some, or name the interfaces in %s", service.FamilyOf(addr), by)
 	}
-	pool := s.PoolOf(addr)
-	return fmt.Sprintf("%s is in no subnet of the nodes (%s): announce it by BGP, or put addresses of such a subnet into IPAddressPool %s and %s",
-		addr, text.First(slices.Compact(subnets), 5), pool, config.Renumber(pool))
+	return fmt.Sprintf("%s is in no subnet of the nodes (%s): %s",
+		addr, text.First(slices.Compact(subnets), 5), s.Config.Relocate(s.PoolOf(addr)))
 }

@@ -120,7 +120,7 @@ func (c *Client) update(change func()) {
 	if reflect.DeepEqual(before, c.status) {
 		return
 	}
-	c.metrics.steers(c.status.Steers())
+	c.metrics.steers(c.status)
 	if silent := c.status.Phase == steering.Silent; silent && before.Phase != steering.Silent {
 		level.Warn(c.logger).Log("msg", "this node no longer follows changes of steering", "err", c.status.Fault)
 	} else if !silent && before.Phase == steering.Silent {

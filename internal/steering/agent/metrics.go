@@ -8,15 +8,16 @@ import (
 )
 
 type metrics struct {
-	active, egress    prometheus.Gauge
-	steered, passedOn *prometheus.CounterVec
-	before            steering.Packets // the counters at the last call of count
+	active, failed, egress prometheus.Gauge
+	steered, passedOn      *prometheus.CounterVec
+	before                 steering.Packets // the counters at the last call of count
 }
 
 func newMetrics(reg prometheus.Registerer) metrics {
 	f := registry.Factory{Registerer: reg}
 	return metrics{
 		active: f.Gauge("herald_steering_active", "1 if this node distributes connections to the nodes that serve them."),
+		failed: f.Gauge("herald_steering_failed", "1 if steering is turned on, but does not work on this node."),
 		egress: f.Gauge("herald_egress_ports_used_ratio",
 			"Share of this node's source ports that connections of its pods to one destination use; the destination with the most. 0 below half."),
 		steered: f.CounterVec("herald_steering_packets_total", "Packets that this node has sent to the node that serves them.", "node"),
@@ -25,7 +26,11 @@ func newMetrics(reg prometheus.Registerer) metrics {
 	}
 }
 
-func (m *metrics) steers(does bool) { m.active.Set(map[bool]float64{true: 1}[does]) }
+func (m *metrics) steers(s steering.Status) {
+	value, fault := map[bool]float64{true: 1}, s.SteeringFault()
+	m.active.Set(value[s.Steers()])
+	m.failed.Set(value[fault.Exists() && !fault.IsOff()])
+}
 
 func (m *metrics) ports(u steering.PortUse) {
 	if u.Used*2 < u.Ports {

@@ -64,7 +64,7 @@ func Of(program string) ([]Metric, error) {
 		layer2.New(layer2.Config{}, logger, reg)
 		gossip.New(gossip.Config{Node: "n1"}, logger, reg)
 		ping.New(logger, reg)
-		dhcp.New(logger, reg)
+		dhcp.New(logger, reg, dhcp.Dial)
 		agent.NewClient("", logger, reg)
 		kubeproxy.New(kubeproxy.Target{}, netip.IPv4Unspecified(), 0, logger, reg)
 		routers := bgp.New(netip.IPv4Unspecified(), logger, reg)

@@ -1,0 +1,44 @@
+package dhcp
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"heraldlb.io/herald/api/v1beta1"
+)
+
+// release gives back what servers have granted to the lease's MAC address, even if no node has received the ACK. A server
+// offers a client the address that it already has (RFC 2131, 4.3.1). A REQUEST instead could create a lease.
+func (l *lease) release(ctx context.Context, link *link) Result {
+	t := link.begin()
+	defer t.end()
+	offered := false
+	found := l.discover(ctx, t, func(offer *reply) bool {
+		offered = true
+		l.sendRelease(t, offer, offer.addr)
+		if l.addr != offer.addr {
+			l.sendRelease(t, offer, l.addr)
+		}
+		t.endWithin(ackPatience) // a second server may have the lease
+		return false
+	})
+	if t.err != nil {
+		return l.cannotSend(t.err)
+	}
+	silence := l.silence(found)
+	neverHeard := silence.State == v1beta1.LeaseRequestsDropped && !l.addr.IsValid()
+	if offered || silence.State == v1beta1.LeaseNoOffer || neverHeard {
+		return Result{State: v1beta1.LeaseReleased}
+	}
+	return silence
+}
+
+// sendRelease gives an address back to the server of an offer. Servers do not answer.
+func (l *lease) sendRelease(t *transaction, offer *reply, addr netip.Addr) {
+	if l.subnetOf(addr).IsValid() {
+		m := l.message(dhcpv4.MessageTypeRelease, withServer(offer.server), dhcpv4.WithClientIP(addr.AsSlice()))
+		t.sendTo(m, offer.server, offer.sender)
+	}
+}
