@@ -37,6 +37,20 @@ spec:
       annotations:
         summary: A pool is nearly full
         description: '{{ $value | humanizePercentage }} of the {{ $labels.family }} addresses of pool {{ $labels.pool }} are in use.'
+    - alert: HeraldLeaseNotRenewed
+      expr: sum by (namespace, pool) (herald_pool_leases{state="not_renewed"}) > 0
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: DHCP leases are not renewed
+        description: For ten minutes, {{ $value }} leases of pool {{ $labels.pool }} have not been renewed.
+    - alert: HeraldLeaseEnded
+      expr: sum by (namespace, pool) (herald_pool_leases{state="ended"}) > 0
+      for: 1m
+      labels: {severity: critical}
+      annotations:
+        summary: DHCP leases have ended
+        description: '{{ $value }} leases of pool {{ $labels.pool }} have ended. The server may give the addresses of Services to other hosts.'
     - alert: HeraldConfigurationRefused
       expr: |
         sum by (namespace, kind) (herald_config_objects{state="refused"}) > 0
@@ -103,6 +117,13 @@ spec:
       annotations:
         summary: A node's service proxy is down
         description: kube-proxy of node {{ $labels.instance }}, or its replacement, is down. Other nodes have taken over its addresses.
+    - alert: HeraldSteeringStopped
+      expr: herald_steering_failed == 1 and on (namespace, instance) max_over_time(herald_steering_active[7d]) == 1
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: A node has stopped steering
+        description: Node {{ $labels.instance }} has not steered for five minutes. Its connections break when an address moves.
   - name: herald-layer2
     rules:
     - alert: HeraldLinkSilent

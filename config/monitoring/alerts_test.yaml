@@ -322,3 +322,47 @@ tests:
       exp_annotations:
         summary: A BGP session is unstable
         description: The session of node n2 with peer router was established 15 times in 15 minutes.
+
+- name: two leases are not renewed, end, and are granted again
+  interval: 1m
+  input_series:
+  - {series: 'herald_pool_leases{job="herald-controller",namespace="herald-system",instance="c1",pool="dhcp",state="not_renewed"}', values: '0 2x14 0x10'}
+  - {series: 'herald_pool_leases{job="herald-controller",namespace="herald-system",instance="c1",pool="dhcp",state="ended"}', values: '0x15 2x4 0x5'}
+  alert_rule_test:
+  - {alertname: HeraldLeaseNotRenewed, eval_time: 9m}
+  - alertname: HeraldLeaseNotRenewed
+    eval_time: 12m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: herald-system, pool: dhcp}
+      exp_annotations:
+        summary: DHCP leases are not renewed
+        description: For ten minutes, 2 leases of pool dhcp have not been renewed.
+  - {alertname: HeraldLeaseEnded, eval_time: 12m}
+  - alertname: HeraldLeaseEnded
+    eval_time: 18m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: herald-system, pool: dhcp}
+      exp_annotations:
+        summary: DHCP leases have ended
+        description: 2 leases of pool dhcp have ended. The server may give the addresses of Services to other hosts.
+  - {alertname: HeraldLeaseEnded, eval_time: 23m}
+
+- name: steering fails on n1, has never worked on n2, and is turned off on n3
+  interval: 1m
+  input_series:
+  - {series: 'herald_steering_active{job="herald-speaker",namespace="herald-system",instance="n1"}', values: '1x2 0x9 1x3'}
+  - {series: 'herald_steering_failed{job="herald-speaker",namespace="herald-system",instance="n1"}', values: '0x2 1x9 0x3'}
+  - {series: 'herald_steering_active{job="herald-speaker",namespace="herald-system",instance="n2"}', values: '0x16'}
+  - {series: 'herald_steering_failed{job="herald-speaker",namespace="herald-system",instance="n2"}', values: '1x16'}
+  - {series: 'herald_steering_active{job="herald-speaker",namespace="herald-system",instance="n3"}', values: '1x2 0x13'}
+  - {series: 'herald_steering_failed{job="herald-speaker",namespace="herald-system",instance="n3"}', values: '0x16'}
+  alert_rule_test:
+  - {alertname: HeraldSteeringStopped, eval_time: 7m}
+  - alertname: HeraldSteeringStopped
+    eval_time: 10m
+    exp_alerts:
+    - exp_labels: {severity: warning, job: herald-speaker, namespace: herald-system, instance: n1}
+      exp_annotations:
+        summary: A node has stopped steering
+        description: Node n1 has not steered for five minutes. Its connections break when an address moves.
+  - {alertname: HeraldSteeringStopped, eval_time: 15m}
