@@ -2043,7 +2043,8 @@ spec:
                 type: object
             type: object
             x-kubernetes-validations:
-            - message: 'the pool has no addresses: set addresses, dhcp or nodes'
+            - message: 'the pool has no addresses: set addresses, or write dhcp: {}
+                or nodes: {ports: [80, 443]}'
               rule: has(self.addresses) || has(self.dhcp) || has(self.nodes)
             - message: 'with nodes, all Services use the same addresses: remove addresses,
                 dhcp, exclude, prefixWithin, avoidBuggyIPs, namespaceQuota and egress'

@@ -27,7 +27,7 @@ type IPAddressPool struct {
 
 // IPAddressPoolSpec is the desired state of a pool.
 //
-// +kubebuilder:validation:XValidation:rule=`has(self.addresses) || has(self.dhcp) || has(self.nodes)`,message="the pool has no addresses: set addresses, dhcp or nodes"
+// +kubebuilder:validation:XValidation:rule=`has(self.addresses) || has(self.dhcp) || has(self.nodes)`,message="the pool has no addresses: set addresses, or write dhcp: {} or nodes: {ports: [80, 443]}"
 // +kubebuilder:validation:XValidation:rule=`!has(self.nodes) || !has(self.addresses) && !has(self.dhcp) && !has(self.exclude) && !has(self.prefixWithin) && !has(self.namespaceQuota) && !has(self.egress) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)`,message="with nodes, all Services use the same addresses: remove addresses, dhcp, exclude, prefixWithin, avoidBuggyIPs, namespaceQuota and egress"
 // +kubebuilder:validation:XValidation:rule=`!has(self.dhcp) || !has(self.addresses) && !has(self.exclude) && !has(self.prefixWithin) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)`,message="with dhcp, the server chooses the addresses: remove addresses, exclude, prefixWithin and avoidBuggyIPs"
 type IPAddressPoolSpec struct {

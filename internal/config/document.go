@@ -90,6 +90,9 @@ func (d document) object(tree *yaml.Node) (*yaml.Node, []fault) {
 
 // syntax converts an error of the YAML parser.
 func (d document) syntax(err error) fault {
+	if f, found := d.missingQuotes(); found {
+		return f
+	}
 	line, message := SyntaxError(d.text, err)
 	return fault{d.line + max(line, 1) - 1, "the document is not valid YAML: " + message}
 }

@@ -71,7 +71,7 @@ func TestListEntryOfWrongTypeIsReportedWithIndex(t *testing.T) {
 		"7":              "spec.addresses[1] is a number and should be a string",
 	} {
 		_, problems := config.Parse("cm", map[string]string{"a": poolLAN + "  - " + entry + "\n"})
-		if len(problems) != 1 || problems[0].Message != want || problems[0].Field != `data["a"] line 8` {
+		if len(problems) != 1 || !strings.HasPrefix(problems[0].Message, want) || problems[0].Field != `data["a"] line 8` {
 			t.Errorf("%s: %v, want %s", entry, problems, want)
 		}
 	}

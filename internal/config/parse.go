@@ -127,7 +127,7 @@ func (p *parser) document(key string, d document) {
 			wrong.Field = exactly(tree, wrong)
 			path = wrong.Field
 		}
-		p.refuse(place(key, d.line+lineOf(tree, path)-1), ReasonInvalidDocument, "%s", explain(err))
+		p.refuse(place(key, d.line+lineOf(tree, path)-1), ReasonInvalidDocument, "%s", explain(err, tree))
 		return
 	}
 	p.out.FromConfigMap = p.out.FromConfigMap || d.inConfigMap
@@ -183,7 +183,7 @@ func unknownField(err error) (path string, ok bool) {
 }
 
 // explain returns a decoder's error in words for users.
-func explain(err error) string {
+func explain(err error, tree *yaml.Node) string {
 	kinds := fmt.Sprintf("write apiVersion: %s and one of the kinds %s", v1beta1.GroupVersion, strings.Join(
 		[]string{KindIPAddressPool, KindL2Advertisement, KindBGPAdvertisement, KindBGPPeer, KindBFDProfile, KindCommunity}, ", "))
 	wrong := (*json.UnmarshalTypeError)(nil)
@@ -195,7 +195,10 @@ func explain(err error) string {
 	case runtime.IsNotRegisteredError(err):
 		return "the document is not Herald configuration: " + kinds
 	case errors.As(err, &wrong):
-		return fmt.Sprintf("%s is a %s and should be a %s", wrong.Field, jsonType(wrong.Value), jsonType(wrong.Type.Kind().String()))
+		typed, _ := follow(tree, wrong.Field)
+		want := wrong.Type.Kind()
+		return fmt.Sprintf("%s is a %s and should be a %s: %s",
+			wrong.Field, jsonType(wrong.Value), jsonType(want.String()), correctForm(wrong.Field, want, typed))
 	}
 	return fmt.Sprintf("the document cannot be read: %v", err)
 }

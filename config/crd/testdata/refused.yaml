@@ -9,8 +9,8 @@
 - name: "neither addresses nor DHCP"
   kind: IPAddressPool
   spec: {autoAssign: true}
-  schema: "set addresses, dhcp or nodes"
-  config: "or use spec.dhcp"
+  schema: "set addresses, or write dhcp: {}"
+  config: "or write dhcp"
 - name: "addresses and nodes"
   kind: IPAddressPool
   spec: {addresses: [192.0.2.1], nodes: {ports: ["80"]}}
