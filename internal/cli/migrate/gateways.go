@@ -75,7 +75,7 @@ func (c *conversion) withGateways(all []loadBalancer) []loadBalancer {
 			c.report(s, s.node.Line, "", Refused, "the Gateway cannot be read: %v", err)
 			continue
 		}
-		g.Namespace = cmp.Or(g.Namespace, corev1.NamespaceDefault)
+		g.Namespace = c.namespaceOf(s)
 		c.reportNames(g)
 		services := owned[types.NamespacedName{Namespace: g.Namespace, Name: g.Name}]
 		for _, i := range services {
@@ -86,7 +86,10 @@ func (c *conversion) withGateways(all []loadBalancer) []loadBalancer {
 			continue
 		}
 		b, requests := c.expectedService(g)
-		switch {
+		switch ref := Child(s.node, "spec", "infrastructure", "parametersRef"); {
+		case !requests && ref != nil:
+			c.report(s, ref.Line, "spec.infrastructure.parametersRef", Check, "%s %s may request an address, which was not "+
+				"converted: add the Gateway's Service to the input", Text(ref, "kind"), Text(ref, "name"))
 		case !requests:
 			c.report(s, s.node.Line, "", Ignored, "the Gateway requests no IP address and no pool")
 		case exported && g.UID != "" || g.Spec.GatewayClassName == "traefik":

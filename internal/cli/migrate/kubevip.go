@@ -33,6 +33,8 @@ var kubeVIP = Product{
 		{from: "kube-vip.io/ignore", level: NoEqual, note: "a Service that Herald is to leave alone has another spec.loadBalancerClass"},
 		{from: "kube-vip.io/loadbalancerHostname", level: NoEqual, note: "spec.dhcp.hostname of a pool sets the host names of all its leases"},
 		{from: "kube-vip.io/requestedIP", level: NoEqual, note: "reserve the address in the DHCP server for the MAC address of the Service's new lease"},
+		{from: "kube-vip.io/hwaddr", level: Check, note: "a lease of Herald has another MAC address: move a reservation in " +
+			"the DHCP server to the one in the Service's condition heraldlb.io/Leased"},
 		{from: "kube-vip.io/egress", level: Check, note: "supported as it is, where the steering container works. UDP servers call from the port of their Service if it has one pod"},
 		{from: "kube-vip.io/egress-ipv6", level: NotNeeded, note: "pods use the Service's addresses of both families"},
 		{from: "kube-vip.io/egress-internal", level: NotNeeded, note: "Herald always uses nftables"},
@@ -44,7 +46,7 @@ var kubeVIP = Product{
 		{from: "kube-vip.io/forcePerServiceElection", level: NotNeeded, note: "each address has an owner of its own"},
 	}, unconverted(NoEqual, "egress applies to all destinations, except those in spec.egress.except of the pool",
 		"kube-vip.io/egress-allowed-networks", "kube-vip.io/egress-denied-networks", "kube-vip.io/egress-destination-ports", "kube-vip.io/egress-source-ports"),
-		unconverted("", "kube-vip's own", "kube-vip.io/hwaddr", "kube-vip.io/vipHost", "kube-vip.io/active-endpoint", "kube-vip.io/active-endpoint-ipv6")),
+		unconverted("", "kube-vip's own", "kube-vip.io/vipHost", "kube-vip.io/active-endpoint", "kube-vip.io/active-endpoint-ipv6")),
 }
 
 // kubeVIPMap is only for the documentation. The keys contain names of namespaces, so functions convert them.

@@ -130,7 +130,9 @@ func (r Result) Complete() bool {
 
 // Convert converts configuration of the product.
 func (p Product) Convert(inputs []Input, predict Predictor) Result {
-	c := &conversion{product: p, pools: map[string]string{}, namespaces: map[string]map[string]string{}}
+	c := &conversion{
+		product: p, requests: p.requestPattern(), pools: map[string]string{}, namespaces: map[string]map[string]string{},
+	}
 	for _, in := range inputs {
 		for _, s := range c.read(in) {
 			c.convert(s)
@@ -197,9 +199,9 @@ func (c *conversion) convert(s *source) {
 		owner.object(c, s)
 		c.reportDeliverySettings(s)
 	case s.group == "kustomize.config.k8s.io":
-		c.report(s, s.node.Line, "", Check, notBuilt)
+		c.skip(s, s.node.Line, Check, notBuilt)
 	case c.product.other == nil || !c.product.other(c, s):
-		c.report(s, s.node.Line, "", Ignored, "it is not load balancer configuration of %s", c.product.Title)
+		c.skip(s, s.node.Line, Ignored, "it is not load balancer configuration of "+c.product.Title)
 	}
 }
 
@@ -233,6 +235,7 @@ func (c *conversion) object(s *source, kind string, rules []rule) *draft {
 // conversion is the state of a call of Convert.
 type conversion struct {
 	product  Product
+	requests *regexp.Regexp // see requestPattern
 	drafts   []*draft
 	services []*source
 	gateways []*source

@@ -101,13 +101,14 @@ func isTemplate(n *yaml.Node) bool {
 
 // template reports a template of a Helm chart that is not valid YAML. It is refused if it contains configuration of the product.
 func (c *conversion) template(in Input) {
-	level := Ignored
+	whole := &source{file: in.Name, node: &yaml.Node{Value: in.Text}}
 	for _, m := range start.FindAllStringSubmatch(in.Text, -1) {
 		if owner, known := ProductOf(m[1], m[2]); known && owner.Name == c.product.Name {
-			level = Refused
+			c.report(whole, 0, "", Refused, notRendered)
+			return
 		}
 	}
-	c.report(&source{file: in.Name}, 0, "", level, notRendered)
+	c.skip(whole, 0, Ignored, notRendered)
 }
 
 // notAnObject reports a document without an object. In a directory, this can be any file.
@@ -117,9 +118,9 @@ func (c *conversion) notAnObject(in Input, node *yaml.Node, message string) []*s
 	case cause != "":
 		c.refuse(in.Name, damaged, "%s", cause)
 	case kustomization.MatchString(in.Name): // it needs no kind
-		c.report(&source{file: in.Name}, node.Line, "", Check, notBuilt)
+		c.skip(&source{file: in.Name, node: node}, node.Line, Check, notBuilt)
 	case in.Found:
-		c.report(&source{file: in.Name}, 0, "", Ignored, notRendered)
+		c.skip(&source{file: in.Name, node: node}, 0, Ignored, notRendered)
 	default:
 		c.refuse(in.Name, node.Line, "%s", message)
 	}

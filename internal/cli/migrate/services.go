@@ -70,7 +70,7 @@ func (c *conversion) loadBalancer(s *source) (loadBalancer, bool) {
 	if svc.Spec.Type != corev1.ServiceTypeLoadBalancer || svc.DeletionTimestamp != nil {
 		return loadBalancer{}, false
 	}
-	svc.Namespace = cmp.Or(svc.Namespace, corev1.NamespaceDefault)
+	svc.Namespace = c.namespaceOf(s)
 	b := loadBalancer{Service: svc, s: s, set: map[string]string{}}
 	if notes := Child(s.node, "metadata", "annotations"); notes != nil {
 		c.translate(b, notes)
