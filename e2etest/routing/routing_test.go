@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
 )
@@ -40,7 +41,7 @@ func TestFRRPassesRoutesOnByItsOnlySession(t *testing.T) {
 	r.says("peers", "FRR accepts no session at a loopback address")
 }
 
-// followsThePage applies the objects of the page to nodes whose daemons run, and then drains a node.
+// followsThePage applies the objects of the page to nodes whose daemons run, upgrades Herald, and drains a node.
 func (r rack) followsThePage() {
 	r.must(r.Lab.Apply(r.Context(), []byte(r.documented("yaml"))))
 	r.routedTo(3)
@@ -54,7 +55,29 @@ func (r rack) followsThePage() {
 	r.says("peers", "ip nht resolve-via-default")
 	r.says("explain testapp", "over 3 established sessions. Herald does not see whether a routing daemon")
 	r.says("test testapp", "not tried: no BGP session of this IP family with a router")
+	r.upgradeKeepsRoutes()
 	r.drainLosesNothing("n1")
+}
+
+// upgradeKeepsRoutes replaces all speakers, and checks that the router never loses a node.
+func (r rack) upgradeKeepsRoutes() {
+	rollout := func(verb string, flags ...string) error {
+		_, err := r.Lab.Kubectl(r.Context(), append([]string{"-n", install.Namespace, "rollout", verb, "ds/herald-speaker"}, flags...)...)
+		return err
+	}
+	r.must(rollout("restart"))
+	done := make(chan error, 1)
+	go func() { done <- rollout("status", "--timeout=2m") }()
+	for ticks := time.Tick(20 * time.Millisecond); len(done) == 0; <-ticks {
+		for _, addr := range addresses {
+			// BIRD deletes a route for a moment to replace it.
+			if n := r.nextHops(lab.Router, addr); n > 0 && n < 3 {
+				r.Fatalf("during the upgrade, the router has %d next hops for %v", n, addr)
+			}
+		}
+	}
+	r.must(<-done)
+	r.says("explain testapp", "over 3 established sessions")
 }
 
 // drainLosesNothing drains a node while a client behind the router opens connections to both addresses.
