@@ -46,7 +46,10 @@ var patience = flag.Duration("patience", time.Minute, "the `timeout` of each com
 //	alert NAME                          names an alert for the page, which the tests of package page check
 //	says [-exit=N] 'ARGS' PART...       the output of heraldctl ARGS contains each PART, and the exit code is N, by default 3;
 //	                                    with !, the output contains none of them
-//	gone                                heraldctl status no longer prints what says has found in it
+//	follow 'ARGS' [OBJECT PROBLEM] ADVICE   heraldctl ARGS gives this advice, which the next commands carry out. If it ends
+//	                                    with kubectl annotate or label, follow runs that
+//	gone                                heraldctl no longer reports the problems whose advice was followed
+//	dhcp ADDRESS                        the router serves DHCP until the end of the script, with 8 addresses from this one
 //	older VERSION                       heraldctl sees an API server with this version
 //	answers ADDRESS HOST...             exactly these hosts answer for an address on the LAN
 //	speaks HOST ADDRESS                 a host sends packets from one of its addresses
@@ -64,6 +67,8 @@ var commands = map[string]func(ts *testscript.TestScript, neg bool, args []strin
 	"metric":    metric,
 	"alert":     func(*testscript.TestScript, bool, []string) {},
 	"says":      runHeraldctl,
+	"follow":    follow,
+	"dhcp":      serveDHCP,
 	"gone":      checkGone,
 	"older":     fakeVersion,
 	"answers":   checkResponders,
@@ -345,24 +350,13 @@ func runHeraldctl(ts *testscript.TestScript, neg bool, args []string) {
 		}
 	}
 	requireArgs(ts, args, 2, "says [-exit=N] 'ARGS' PART...")
-	if found := ts.Value(foundKey{}).(*[][]string); !neg && strings.HasSuffix(args[0], "status") {
-		*found = append(*found, args[:2])
-	}
 	waitUntil(ts, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		access := []string{"--kubeconfig", cluster.Kubeconfig(), "--server", ts.Getenv("SERVER")} // empty: the server in the kubeconfig
-		cmd := cluster.Command(ctx, lab.CP, heraldctl, append(access, strings.Fields(args[0])...)...)
-		out, err := cmd.CombinedOutput()
-		var failed *exec.ExitError
-		if err != nil && !errors.As(err, &failed) {
+		out, got, err := heraldctlOutput(ctx, ts, args[0])
+		if err != nil {
 			return err
 		}
-		if ctx.Err() != nil {
-			return ctx.Err() // it was killed, so its output is incomplete
-		}
 		if neg {
-			if got := cmd.ProcessState.ExitCode(); got != 0 && got != 3 {
+			if got != 0 && got != 3 {
 				return fmt.Errorf("heraldctl %s: exit %d:\n%s", args[0], got, out)
 			}
 			for _, s := range args[1:] {
@@ -372,7 +366,7 @@ func runHeraldctl(ts *testscript.TestScript, neg bool, args []string) {
 			}
 			return nil
 		}
-		if got := cmd.ProcessState.ExitCode(); got != code {
+		if got != code {
 			return fmt.Errorf("heraldctl %s: exit %d, want %d:\n%s", args[0], got, code, out)
 		}
 		for _, s := range args[1:] {
@@ -384,16 +378,14 @@ func runHeraldctl(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// foundKey is the key of what says has found in heraldctl status: for each call, its arguments and the first part.
-type foundKey struct{}
-
-// checkGone checks that the solution of a script solves the problem also for heraldctl status.
-func checkGone(ts *testscript.TestScript, neg bool, args []string) {
-	found := *ts.Value(foundKey{}).(*[][]string)
-	if neg || len(args) > 0 || len(found) == 0 {
-		ts.Fatalf("usage: gone, after says 'status'")
+// heraldctlOutput runs heraldctl, and returns its output and its exit code.
+func heraldctlOutput(ctx context.Context, ts *testscript.TestScript, args string) (out []byte, code int, err error) {
+	access := []string{"--kubeconfig", cluster.Kubeconfig(), "--server", ts.Getenv("SERVER")} // empty: the server in the kubeconfig
+	cmd := cluster.Command(ctx, lab.CP, heraldctl, append(access, strings.Fields(args)...)...)
+	out, err = cmd.CombinedOutput()
+	var failed *exec.ExitError
+	if err != nil && !errors.As(err, &failed) {
+		return nil, 0, err
 	}
-	for _, f := range found {
-		runHeraldctl(ts, true, f)
-	}
+	return out, cmd.ProcessState.ExitCode(), ctx.Err() // if it was killed, its output is incomplete
 }

@@ -1,6 +1,7 @@
 // Package situations causes common user problems on a real cluster, one per script in testdata. Each script checks that Herald
-// reports the problem and its solution: in a condition, an event, a metric or alert, and in the output of heraldctl. Package
-// page renders docs/troubleshooting.md from the scripts.
+// reports the problem and its solution: in a condition, an event, a metric or alert, and in the output of heraldctl. It then
+// follows that advice, changes nothing else, and sees the report end. Package page renders
+// docs/troubleshooting.md from the scripts, except from those about rare problems.
 //
 // All scripts share one cluster. Most run in parallel, and name their objects after themselves. The others follow one by one,
 // because they affect the whole cluster, and need the build tag long. Each script restores the cluster at its end.

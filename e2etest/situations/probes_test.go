@@ -22,6 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	dhcpserver "heraldlb.io/herald/e2etest/dhcp/server"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
@@ -203,4 +204,18 @@ func fakeVersion(ts *testscript.TestScript, _ bool, args []string) {
 	go server.Serve(listener)
 	ts.Defer(func() { server.Close() })
 	ts.Setenv("SERVER", "http://"+listener.Addr().String())
+}
+
+// dhcpKey is the key of a script's DHCP server.
+type dhcpKey struct{}
+
+func serveDHCP(ts *testscript.TestScript, _ bool, args []string) {
+	requireArgs(ts, args, 1, "dhcp ADDRESS")
+	from, err := netip.ParseAddr(args[0])
+	ts.Check(err)
+	s := ts.Value(dhcpKey{}).(*dhcpserver.Server)
+	ts.Defer(s.Stop)
+	ts.Check(s.Forget())
+	s.From = from
+	ts.Check(s.Start(testOf(ts).Context()))
 }

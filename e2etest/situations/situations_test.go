@@ -7,6 +7,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	dhcpserver "heraldlb.io/herald/e2etest/dhcp/server"
 	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/e2etest/situations/page"
 )
@@ -36,7 +37,8 @@ func TestSituations(t *testing.T) {
 	t.Run("parallel", func(t *testing.T) { runScripts(t, parallel, uses, true) })
 	t.Run("serial", func(t *testing.T) {
 		long.Only(t)
-		runScripts(t, serial, uses, false)
+		rare, _ := filepath.Glob(filepath.Join(scripts, page.Rare)) // the pattern is valid
+		runScripts(t, append(serial, rare...), uses, false)
 	})
 }
 
@@ -53,7 +55,8 @@ func runScripts(t *testing.T, files []string, uses map[string]*sync.Mutex, paral
 		Setup: func(env *testscript.Env) error {
 			t := env.T().(shim)
 			env.Values[testKey{}] = t.T
-			env.Values[foundKey{}] = &[][]string{}
+			env.Values[followedKey{}] = &[]advice{}
+			env.Values[dhcpKey{}] = dhcpserver.New(cluster, t.TempDir(), dhcpserver.Config{Size: 8})
 			env.Setenv("ROOT", root)
 			if mu := uses[filepath.Base(t.Name())]; mu != nil {
 				mu.Lock()

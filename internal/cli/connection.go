@@ -105,7 +105,8 @@ func clarify(doing string, err error) error {
 	case isUnknownKind(err):
 		return fmt.Errorf("%s: the API server does not serve this kind: install Herald's CustomResourceDefinitions with make install, its manifest or its chart", doing)
 	case errors.As(err, &unreachable):
-		return fmt.Errorf("%s: no answer from the API server: %w; see --kubeconfig, --context and --server. While it is down, announcements continue, and new Services wait", doing, err)
+		return fmt.Errorf("%s: no answer from the API server: %w; start it, or see --kubeconfig, --context and --server. "+
+			"While it is down, announcements continue, and new Services wait", doing, err)
 	}
 	return fmt.Errorf("%s: %w", doing, err)
 }

@@ -96,6 +96,7 @@ func (a *app) drained(ctx context.Context, node string, timeout time.Duration, i
 		for _, l := range left {
 			fmt.Fprintf(a.Out, "  %s of %s: heraldctl explain service %s\n", l.Address, l.Service, l.Service)
 		}
+		fmt.Fprintln(a.Out, "start a pod on another node, or let the advertisement select one")
 	}
 	if connections > 0 {
 		fmt.Fprintf(a.Out, "after %s, node %s still serves %s: they break if the node is stopped. "+

@@ -4,7 +4,15 @@ import (
 	"fmt"
 )
 
-// This file contains the advice on how to move Services to other addresses, which depends on the kind of their pool.
+// This file contains the parts of messages that depend on the kind of a pool.
+
+// AdvertisementsFor names the kinds of advertisement that can announce a pool.
+func (c *Config) AdvertisementsFor(pool string) string {
+	if p, _ := c.Pool(pool); p.DHCP != nil {
+		return KindL2Advertisement
+	}
+	return KindL2Advertisement + " or " + KindBGPAdvertisement
+}
 
 // Vacate says how a user moves the Services of a pool away from an address that something else uses. They keep it if it is
 // only excluded.

@@ -59,7 +59,7 @@ func (p *leasePart) leasedCondition(l *lease, shown *metav1.Condition, now time.
 		c.Message = "Asking the DHCP server for a lease with " + client
 		return c
 	}
-	remedy := strings.ReplaceAll(problem.NotLeased.Of(c.Reason).Remedy, "POOL", l.table.pool)
+	remedy := strings.ReplaceAll(problem.NotLeased.Of(c.Reason).Remedy, problem.Pool, l.table.pool)
 	what := "There is no lease for " + client
 	switch {
 	case l.queued:

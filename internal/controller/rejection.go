@@ -8,6 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/problem"
 )
 
 // remedyFor returns what users can do about a write that the API server rejects, as a clause. It is empty if repeating the write
@@ -24,7 +25,7 @@ func remedyFor(err error) string {
 	case says("ValidatingAdmissionPolicy"):
 		return "let this ValidatingAdmissionPolicy permit the writes of Herald's controller"
 	case apierrors.IsForbidden(err) && says(" cannot "):
-		return "apply the manifests or the chart of this release again, which grant Herald's controller this permission"
+		return problem.Reinstall + ", which grants its controller this permission"
 	case apierrors.IsForbidden(err):
 		return "let the API server's admission control permit the writes of Herald's controller"
 	case apierrors.IsInvalid(err) && isHeralds:

@@ -29,7 +29,7 @@ func TestRejectedWriteIsReportedWithItsRemedy(t *testing.T) {
 		err    error
 		remedy string // empty if the write is only repeated
 	}{
-		{"a missing permission", apierrors.NewForbidden(services, "shop", errors.New(`User "system:serviceaccount:herald-system:herald-controller" cannot patch resource "services/status" in API group "" in the namespace "web"`)), "apply the manifests"},
+		{"a missing permission", apierrors.NewForbidden(services, "shop", errors.New(`User "system:serviceaccount:herald-system:herald-controller" cannot patch resource "services/status" in API group "" in the namespace "web"`)), "repeat the command"},
 		{"a webhook", answer(http.StatusBadRequest, "", denied), "this admission webhook permit"},
 		{"a webhook that answers with the status of a conflict", answer(http.StatusConflict, metav1.StatusReasonConflict, denied), "this admission webhook permit"},
 		{"a webhook that answers with an internal error", answer(http.StatusInternalServerError, "", denied), "this admission webhook permit"},

@@ -205,13 +205,16 @@ func (s *selection) describe(f family) *service.Refusal {
 	seen := map[service.Reason]bool{}
 	var passed []string
 	var refusal *service.Refusal // the first one
+	enlarge := "raise maxLeases" // unless an exhausted pool lists its addresses
 	all := s.inOrder()
 	for i, p := range all {
 		reason := s.whySkipped(p, f)
 		if refusal == nil && !seen[reason] {
 			refusal = s.refusalOf(p, f)
 		}
-		seen[reason] = true
+		if seen[reason] = true; reason == PoolExhausted && p.source == "" {
+			enlarge = "add addresses to a pool"
+		}
 		if i < maxPoolsListed {
 			passed = append(passed, fmt.Sprintf("pool %s: %s", p.Name, s.clause(reason, p, f)))
 		}
@@ -226,7 +229,7 @@ func (s *selection) describe(f family) *service.Refusal {
 	case len(all) == 1 && refusal != nil:
 		return refusal
 	case seen[PoolExhausted]:
-		return refuse(PoolExhausted, "no %s address: %s; add addresses to a pool or delete unused Services", name, tried)
+		return refuse(PoolExhausted, "no %s address: %s; %s or delete unused Services", name, tried, enlarge)
 	case seen[QuotaExceeded]:
 		return refuse(QuotaExceeded, "no %s address: %s; raise the quota or delete unused Services", name, tried)
 	case refusal != nil:
@@ -237,6 +240,8 @@ func (s *selection) describe(f family) *service.Refusal {
 		return refuse(PrefixUnknown, "no %s address: %s", name, tried)
 	case seen[NoEligiblePool]:
 		return refuse(NoEligiblePool, "no %s address: %s; request a pool by name, or change a pool's serviceAllocation", name, tried)
+	case seen[FamilyUnavailable] && all[0].source != "":
+		return refuse(FamilyUnavailable, "no %s address: %s; use a pool that lists %[1]s addresses", name, tried)
 	case seen[FamilyUnavailable]:
 		return refuse(FamilyUnavailable, "no %s address: %s; add %[1]s addresses to a pool", name, tried)
 	default:

@@ -8,8 +8,13 @@ import (
 
 // This file declares the problems of Herald's installation and of the cluster around it.
 
-// install names no file: the checkout's manifests would replace the images of an installation with those of the tag dev.
-const install = "install Herald with make install, its manifest or its chart"
+// These name no file: the checkout's manifests would replace the images of an installation with those of the tag dev.
+const (
+	install   = "install Herald with make install, its manifest or its chart"
+	Reinstall = "repeat the command that installed Herald"
+)
+
+const afterComparing = "compare with heraldctl observe; to activate Herald, "
 
 // The problems of the installation.
 var (
@@ -31,7 +36,18 @@ var (
 	NotAllowed = declare(Problem{
 		ID: "NotAllowed", Check: CheckPermissions, Severity: Error,
 		Meaning: "a service account of Herald lacks permissions",
-		Remedy:  "apply Herald's manifest again: its ClusterRole or binding was changed or removed",
+		Remedy:  Reinstall + ": a role or its binding was changed or removed",
+	})
+	SecretNotAllowed = declare(Problem{
+		ID: "NotAllowed", Check: CheckPermissions, Severity: Error,
+		Meaning: "speakers may not read the Secret with the password of a BGPPeer",
+		Remedy:  "add the Secret to the resourceNames of the Role herald-speaker, in the file that you have installed it from",
+	})
+	ImageNotPulled = declare(Problem{
+		ID: "PodNotReady", Check: CheckPods, Severity: Error,
+		Meaning: "a node cannot pull an image of Herald",
+		Remedy: "push the image to a registry that the node reaches, and give the pods imagePullSecrets if it needs a " +
+			"password; or load the image into the node",
 	})
 	PodNotReady = declare(Problem{
 		ID: "PodNotReady", Check: CheckPods, Severity: Error,
@@ -51,12 +67,12 @@ var (
 	ControllerSkew = declare(Problem{
 		ID: "VersionSkew", Check: CheckVersions, Severity: Warning,
 		Meaning: "the leading controller has another version than the speakers",
-		Remedy:  "apply the manifest of one release",
+		Remedy:  Reinstall + ", with the images of one version",
 	})
 	Observing = declare(Problem{
 		ID: service.ReasonObserving, Check: CheckActive, Severity: Warning,
 		Meaning: "controllers or speakers run with --observe: they assign and announce nothing",
-		Remedy:  "compare with heraldctl observe; to activate Herald, apply its manifest without --observe",
+		Remedy:  afterComparing + "apply its manifest without --observe",
 	})
 )
 
@@ -85,7 +101,8 @@ var (
 )
 
 const separateClasses = "let only one of them serve Services without a class: " +
-	"run Herald's controller with --lb-class=" + service.Class + ", or configure a class for the other one"
+	"run Herald's controller with --lb-class=" + service.Class + ", or remove the other one. " +
+	"MetalLB or a second Herald can get its own --lb-class instead"
 
 // The problems of the cluster.
 var (
@@ -97,11 +114,11 @@ var (
 	AddressOfAnother = declare(Problem{
 		ID: "AddressOfAnother", Check: CheckOthers, Severity: Error,
 		Meaning: "another program has assigned the address of a Service without a loadBalancerClass",
-		Remedy:  separateClasses,
+		Remedy:  separateClasses + ". If it is gone, " + clearAddress,
 	})
 	EveryNodeExcluded = declare(Problem{
 		ID: "EveryNodeExcluded", Check: CheckEligible, Severity: Error,
 		Meaning: "every node has the label " + corev1.LabelNodeExcludeBalancers + ", so no node may announce addresses",
-		Remedy:  "kubectl label node NODE " + corev1.LabelNodeExcludeBalancers + "-",
+		Remedy:  "kubectl label node NAME " + corev1.LabelNodeExcludeBalancers + "-",
 	})
 )

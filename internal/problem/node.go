@@ -47,8 +47,8 @@ var (
 		Check: CheckPackets, Severity: Note, Affects: WithoutPod,
 		Meaning: "guests on the node's bridge do not reach some Services, because the bridge passes their packets " +
 			"to the node's service proxy",
-		Remedy: "give these Services a pod on the node or externalTrafficPolicy Cluster; or set the sysctl to 0, " +
-			"and the same option of the pods' own bridge to 1",
+		Remedy: "give these Services a pod on the node or externalTrafficPolicy Cluster; or set " +
+			"net.bridge.bridge-nf-call-iptables and -ip6tables to 0, and the same options of the pods' own bridge to 1",
 	})
 	NoReturnRoute = onNode(Problem{
 		ID: v1beta1.SpeakerNoReturnRoute, Reason: "NoDefaultRoute",

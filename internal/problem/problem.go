@@ -20,7 +20,7 @@ type Problem struct {
 
 	Meaning string
 	// Remedy is what to do, in full: users of an image have no manual. NAMESPACE and NAME stand for those of the
-	// object. It is empty if each message has its own.
+	// object. See also Variant.
 	Remedy string
 }
 

@@ -14,11 +14,8 @@ import (
 func TestEachProblemIsDeclaredOnceAndInFull(t *testing.T) {
 	seen := map[Problem]bool{}
 	for _, p := range All() {
-		if p.ID == "" || p.Meaning == "" || p.Severity == "" || !slices.Contains(Checks, p.Check) {
+		if p.ID == "" || p.Meaning == "" || p.Remedy == "" || p.Severity == "" || !slices.Contains(Checks, p.Check) {
 			t.Errorf("incomplete: %+v", p)
-		}
-		if p.Condition.Kind == KindSpeaker && p.Remedy == "" {
-			t.Errorf("%s has no remedy, and the messages of speakers need not have one", p.ID)
 		}
 		key := Problem{ID: p.ID, Condition: p.Condition}
 		if p.Condition != (Condition{}) && seen[key] {

@@ -1,7 +1,6 @@
 package problem
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -17,7 +16,8 @@ const introduction = `# Problems
 
 These are all problems that Herald reports, by the check of [heraldctl doctor](heraldctl.md#heraldctl-doctor) that shows
 them. Errors and warnings make heraldctl exit with 3. Notes do not, and status omits those about nodes.
-[Troubleshooting](troubleshooting.md) starts from the symptoms.
+[Troubleshooting](troubleshooting.md) starts from the symptoms. heraldctl prints the remedy that fits your pool and
+your installation.
 
 If a problem has a [condition](status.md), programs can wait for that. A Speaker has the condition of a problem only
 while the problem exists, except for Ready and ServicePathHealthy.
@@ -58,7 +58,12 @@ func row(p Problem) string {
 	if p.Affects != Nobody && p.Affects != TheService {
 		meaning += ". It affects " + string(p.Affects)
 	}
-	remedy := cmp.Or(p.Remedy, "the message says it")
+	remedy := p.Remedy
+	for _, c := range []Case{WithDHCP, WithNodes, WithMakeInstall, WithHelm} {
+		if other := p.Variant(c); other != "" {
+			remedy += fmt.Sprintf(". **%s:** %s", c, other)
+		}
+	}
 	return fmt.Sprintf("| `%s` (%s) | %s | %s | %s |\n", p.ID, p.Severity, condition, meaning, remedy)
 }
 

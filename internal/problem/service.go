@@ -12,7 +12,9 @@ import (
 const KindService = "Service"
 
 const (
-	listPools     = ": heraldctl pools"
+	listPools    = ": heraldctl pools"
+	clearAddress = `clear its address: kubectl -n NAMESPACE patch service NAME --subresource=status --type=merge ` +
+		`-p '{"status":{"loadBalancer":null}}'`
 	checkPrefixes = "check the IPv6 addresses of the nodes, and spec.prefixWithin of the pool: " +
 		"kubectl get speakers -o yaml"
 )
@@ -33,7 +35,8 @@ var Unassigned = declareReasons(Problem{
 	{"PrefixUnknown", "a pool has the prefix of the nodes, and no node has reported one", checkPrefixes},
 	{"PoolExhausted", "all addresses of the suitable pools are in use",
 		"add addresses to a pool, or delete unused Services" + listPools},
-	{"WaitingForDHCP", "the pool gets its addresses from a DHCP server, which has not granted one yet", ""},
+	{"WaitingForDHCP", "the pool gets its addresses from a DHCP server, which has not granted one yet",
+		"wait for half a minute. After that, the condition " + service.ConditionLeased + " says why there is no lease"},
 	{"QuotaExceeded", "the namespace has reached the quota of the pools",
 		"raise spec.namespaceQuota of the pool, or delete Services of this namespace"},
 	{"PoolDraining", "the suitable pools are draining",
@@ -55,22 +58,34 @@ var Unassigned = declareReasons(Problem{
 		"change what the message names in one of the two Services, or request another address for it"},
 	{string(service.ServedByOther), "another client wrote addresses to the status of the Service, so Herald ignores it",
 		"stop the load balancer that serves it, which heraldctl doctor finds. " +
-			"On k3s, start each server with --disable=servicelb. Otherwise, clear its address: " +
-			`kubectl -n NAMESPACE patch service NAME --subresource=status --type=merge ` +
-			`-p '{"status":{"loadBalancer":null}}'`},
-	{"PortNotAllowed", "the pool has the addresses of nodes, and does not allow a port of the Service", ""},
-	{"PortInUse", "another Service or the API server has a port of the Service on the addresses of nodes", ""},
-	{"NoNodes", "the pool selects no node that has an address for the Service", ""},
-	{"ProxyUsesIPVS", proxyUsesIPVS, ""},
+			"On k3s, start each server with --disable=servicelb. Otherwise, " + clearAddress},
+	{"PortNotAllowed", "the pool has the addresses of nodes, and does not allow a port of the Service",
+		"use another port, or request another pool. Unless the nodes need the port, you can add it to spec.nodes.ports"},
+	{"PortInUse", "another Service or the API server has a port of the Service on the addresses of nodes",
+		"use another port, or request another pool"},
+	{"NoNodes", "the pool selects no node that has an address for the Service",
+		selectNodes},
+	{"ProxyUsesIPVS", proxyUsesIPVS,
+		avoidIPVS},
 	waitingForNodes,
-	{"NamespaceUnknown", "pools select namespaces by labels, and the controller has not read this namespace yet", ""},
-	{string(service.InvalidAddress), "a requested address is invalid", ""},
-	{string(service.TooManyAddresses), "the Service requests more than 16 addresses", ""},
-	{string(service.ConflictingAddresses), "two requests name different addresses", ""},
-	{string(service.FamilyMismatch), "a requested address is not of an IP family of the Service", ""},
-	{string(service.InvalidPool), "the name of the requested pool is invalid", ""},
-	{string(service.InvalidNamespace), "a namespace that may share the address has an invalid name", ""},
+	{"NamespaceUnknown", "pools select namespaces by labels, and the controller has not read this namespace yet",
+		"if it lasts, check the controller's permissions: heraldctl doctor"},
+	{string(service.InvalidAddress), "a requested address is invalid",
+		"write it like 192.0.2.10 or 2001:db8::1, and several with commas"},
+	{string(service.TooManyAddresses), "the Service requests more than 16 addresses",
+		"request at most 16, and create a second Service for the others"},
+	{string(service.ConflictingAddresses), "two requests name different addresses",
+		"keep only one request, such as the annotation " + service.AnnotationAddresses},
+	{string(service.FamilyMismatch), "a requested address is not of an IP family of the Service",
+		"request an address of the Service's family, or change its spec.ipFamilies"},
+	{string(service.InvalidPool), "the name of the requested pool is invalid",
+		"name an existing pool in the annotation " + service.AnnotationAddressPool + listPools},
+	{string(service.InvalidNamespace), "a namespace that may share the address has an invalid name",
+		"write names with commas, or *, in the annotation " + service.AnnotationAllowSharedNamespaces},
 })
+
+// Pool is the placeholder for the pool of a lease.
+const Pool = "POOL"
 
 // NotLeased are the reasons why a DHCP server does not grant or renew the lease of a Service.
 var NotLeased = declareReasons(Problem{
@@ -94,11 +109,12 @@ var NotLeased = declareReasons(Problem{
 		"name the interface of the clients' network in spec.interfaces of the L2Advertisement, and let it select nodes " +
 			"that have an IPv4 address there"},
 	{string(v1beta1.LeaseSubnetLost), "the address is on no network that the nodes share and the advertisements select",
-		config.LeaseAgain("POOL")},
+		config.LeaseAgain(Pool)},
 	{service.ReasonNotReported, "no speaker asks the DHCP server",
 		"check that the speakers are ready, and that their links work: heraldctl speakers"},
 	{service.ReasonLeaseExpired, "the lease has ended without a renewal. " +
-		"The Service keeps its address, but the server may give it to another host", ""},
+		"The Service keeps its address, but the server may give it to another host",
+		"let the DHCP server answer the nodes again. Herald then asks it for the same address"},
 })
 
 // Unannounced are the reasons why no node announces an address.
@@ -112,7 +128,8 @@ var Unannounced = declareReasons(Problem{
 	{v1beta1.ReasonNoEndpoints, "the Service has no ready endpoint",
 		"check why the pods are not ready: kubectl -n NAMESPACE get pods"},
 	{v1beta1.ReasonNoEligibleNode, "no node can announce the address, or none that serves all Services that share it",
-		"make one of the nodes eligible"},
+		"let an advertisement select a node that has an interface for the address, and with externalTrafficPolicy Local " +
+			"a ready pod. This shows what each node lacks: heraldctl explain service NAMESPACE/NAME"},
 	{v1beta1.ReasonAddressConflict, "a host outside the cluster used the address first", AddressConflict.Remedy},
 	{service.ReasonNoSession, "no node that could announce the address has an established BGP session",
 		"check why no session is established: heraldctl peers"},
@@ -137,7 +154,8 @@ var Unreached = declareReasons(Problem{
 		"check the service proxy of the node that announces the address, and firewalls. " + onlyClientsAdmitted},
 	{string(v1beta1.ResultRefused), "all ports of the Service refuse connections",
 		checkTargetPort + ". If they are not meant to, annotate it with " + doNotTry},
-	{string(v1beta1.ResultNotFound), "nobody answers ARP or NDP requests for the address", ""},
+	{string(v1beta1.ResultNotFound), "nobody answers ARP or NDP requests for the address",
+		"add an L2Advertisement if only BGP announces it. Otherwise, let the access point or hypervisor pass on these requests"},
 	{service.ReasonNoClients, "its loadBalancerSourceRanges admit no client on a network",
 		"correct spec.loadBalancerSourceRanges of the Service"},
 })
@@ -158,7 +176,8 @@ var EgressUnused = declareReasons(Problem{
 	{service.ReasonEgressIncomplete, "some pods do not use the Service's addresses for connections out of the cluster",
 		"correct what the message says of these nodes, which need a steering container that works, " +
 			"or annotate the Service with " + service.AnnotationEgress + "=" + string(v1beta1.EgressNone)},
-	{string(service.ReasonEgressInvalid), "the annotation " + service.AnnotationEgress + " is invalid", ""},
+	{string(service.ReasonEgressInvalid), "the annotation " + service.AnnotationEgress + " is invalid",
+		"set it to Preferred, Required or None"},
 })
 
 // The problems of Services that only heraldctl finds.
@@ -172,6 +191,7 @@ var (
 	AnnotationIgnored = declare(Problem{
 		ID: "AnnotationIgnored", Check: CheckRequests, Severity: Warning,
 		Meaning: "an annotation has no effect, because its name is unknown or belongs to another load balancer",
+		Remedy:  "replace it with the annotation that Herald proposes, or remove it",
 	})
 	NotAnnounced = declare(Problem{
 		ID: "NotAnnounced", Check: CheckReachability, Severity: Error, Affects: TheService,

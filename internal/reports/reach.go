@@ -180,7 +180,8 @@ func (r Reach) Why(announcements []Announcement) string {
 	case owner == "":
 		return "hosts of its own subnet ask for it, but it is announced by BGP only: add an L2Advertisement, or use an address outside of the nodes' subnets"
 	}
-	return "the network does not pass them on to node " + owner + ", which happens on Wi-Fi, and with virtual machines that are not in promiscuous mode"
+	return "the network does not pass them on to node " + owner + ", which happens on Wi-Fi, and with virtual " +
+		"machines that are not in promiscuous mode: turn on that mode, or allow the address on the node's port"
 }
 
 // Nodes lists nodes, but no more than the first three.

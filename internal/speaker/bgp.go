@@ -173,7 +173,7 @@ func unusable(secret string, password cluster.Password) (reason, why string) {
 	switch {
 	case password.Unreadable:
 		return problem.ReasonSecretNotFound, "speakers cannot read Secret " + secret +
-			": if the Role herald-speaker has resourceNames for Secrets, add this one"
+			": the resourceNames of the Role herald-speaker may lack it, and heraldctl doctor says how to add it"
 	case password.Missing:
 		return problem.ReasonSecretNotFound, "Secret " + secret + " not found in Herald's namespace: create it"
 	case password.Text == "" || len(password.Text) > bgp.MaxPassword:

@@ -25,8 +25,8 @@ func unannounced(s *cluster.State, addr netip.Addr) (reason, message string) {
 	case pool == "":
 		return v1beta1.ReasonNoAdvertisement, "the address is not in any IPAddressPool: add it to a pool, or request another address"
 	case !byL2 && !byBGP:
-		return v1beta1.ReasonNoAdvertisement,
-			fmt.Sprintf("no accepted L2Advertisement or BGPAdvertisement selects pool %s and Service %s: create one, or check the conditions of the existing ones", pool, text.Join(holders, ","))
+		const format = "no accepted %s selects pool %s and Service %s: create one, or check the conditions of the existing ones"
+		return v1beta1.ReasonNoAdvertisement, fmt.Sprintf(format, s.Config.AdvertisementsFor(pool), pool, text.Join(holders, ","))
 	case !slices.ContainsFunc(holders, func(k types.NamespacedName) bool { return s.Services[k].Of(addr).HasEndpoint() }):
 		return v1beta1.ReasonNoEndpoints, fmt.Sprintf("Service %s has no ready endpoint: check its pods", text.Join(holders, ","))
 	}

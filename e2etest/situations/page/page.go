@@ -48,10 +48,13 @@ const (
 	fixed  = "# Fixed:"
 )
 
+// Rare matches the scripts that the page omits, below the directory of the others. They have no header.
+const Rare = "rare/*.txtar"
+
 // parts are the sections of the page, in order.
 var parts = []string{
 	"A Service gets no address", "An address is not announced", "A Service does not answer", "Routers", "Layer 2 and the ring",
-	"Steering, egress and return path", "Configuration", "Herald and its cluster",
+	"DHCP", "Addresses of nodes", "Steering, egress and return path", "Configuration", "Herald and its cluster",
 }
 
 var (
@@ -183,6 +186,7 @@ checks every step of one Service, and ` + "`heraldctl doctor`" + ` Herald itself
 |---|---|
 | EXTERNAL-IP stays ` + "`<pending>`" + ` | [A Service gets no address](#a-service-gets-no-address), [Missing permissions](#missing-permissions) |
 | a Service has an address, but does not answer | [An address is not announced](#an-address-is-not-announced), [A Service does not answer](#a-service-does-not-answer), [Routers](#routers) |
+| the pool gets its addresses from DHCP, or has those of the nodes | [DHCP](#dhcp), [Addresses of nodes](#addresses-of-nodes) |
 | only some clients reach it, or not always | [Layer 2 and the ring](#layer-2-and-the-ring) |
 | clients on its network reach it, those behind a router do not | The nodes have several networks, and answers leave by another one. Turn on the [return path](return-path.md), or read in ` + "`heraldctl explain service NAME`" + ` why a node has none |
 | connections break when an address moves, or pods call out with their node's address | [Steering, egress and return path](#steering-egress-and-return-path) |

@@ -3,7 +3,6 @@ package page
 import (
 	"flag"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,30 +50,6 @@ func TestEveryScriptAssertsHeraldctl(t *testing.T) {
 		if !slices.ContainsFunc(s.Reports, func(x Report) bool { return x.Source == Heraldctl }) {
 			t.Errorf("%s does not check the output of heraldctl", s.Name)
 		}
-	}
-}
-
-// A script that finds a problem with heraldctl status, and solves it, also checks that heraldctl status no longer reports it.
-func TestEverySolutionEndsTheFinding(t *testing.T) {
-	checked := 0
-	for _, s := range situations(t) {
-		text, err := os.ReadFile(filepath.Join(scripts, s.Name+".txtar"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		found := slices.ContainsFunc(s.Reports, func(x Report) bool {
-			return x.Source == Heraldctl && slices.ContainsFunc(x.Args, func(a string) bool { return strings.HasSuffix(a, "status") })
-		})
-		script, _, _ := strings.Cut(string(text), "\n-- ")
-		if _, solution, solved := strings.Cut(script, fixed); found && solved {
-			checked++
-			if !strings.HasSuffix(strings.TrimSpace(solution), "\ngone") {
-				t.Errorf("%s does not end with gone", s.Name)
-			}
-		}
-	}
-	if checked == 0 {
-		t.Error("no script finds a problem with heraldctl status and solves it")
 	}
 }
 

@@ -19,6 +19,9 @@ const samplePool = "../../../config/samples/pool.yaml"
 // addressList matches the field addresses of a pool, in a manifest or in a patch.
 var addressList = regexp.MustCompile(`[{ "]addresses"?:\s*(\[[^]]*\]|(\s*- .*)+)`)
 
+// otherKind matches the spec of a pool that lists no addresses.
+var otherKind = regexp.MustCompile(`spec: \{(dhcp|nodes):`)
+
 // poolRanges returns all ranges that the pools in a file ever have.
 func poolRanges(t *testing.T, file string) (ranges []netipx.IPRange) {
 	t.Helper()
@@ -27,7 +30,7 @@ func poolRanges(t *testing.T, file string) (ranges []netipx.IPRange) {
 		t.Fatal(err)
 	}
 	lists := addressList.FindAllSubmatch(text, -1)
-	if len(lists) == 0 && strings.Contains(string(text), "kind: IPAddressPool") {
+	if len(lists) == 0 && strings.Contains(string(text), "kind: IPAddressPool") && !otherKind.Match(text) {
 		t.Fatalf("%s has a pool whose addresses this test does not find", file)
 	}
 	for _, list := range lists {

@@ -71,7 +71,7 @@ func TestDoctorAsksForNoLogsOfAContainerThatNeverRan(t *testing.T) {
 		waiting("ImagePullBackOff", "401 Unauthorized"), waiting("ContainerCreating", ""),
 	}}
 	found := checkOf(s, problem.CheckPods).Findings
-	if len(found) != 1 || !strings.Contains(found[0].Message, "401 Unauthorized") || !strings.Contains(found[0].Remedy, "pull secret") {
+	if len(found) != 1 || !strings.Contains(found[0].Message, "401 Unauthorized") || !strings.Contains(found[0].Remedy, "imagePullSecrets") {
 		t.Errorf("the findings are %+v, want the kubelet's message and a remedy for it", found)
 	}
 }

@@ -110,7 +110,11 @@ func (e *explainer) note(s *Step, text string) {
 }
 
 // remedy returns what to do if the Service has a problem.
-func (e *explainer) remedy(p problem.Problem) string { return remedyFor(p, serviceObject(e.svc)) }
+func (e *explainer) remedy(p problem.Problem) string {
+	f := found(p, serviceObject(e.svc), "")
+	f.pool = requestedPool(e.svc)
+	return e.fitted(f).Remedy
+}
 
 // skip reports whether an input of a step could not be read, and adds the step with VerdictUnknown.
 func (e *explainer) skip(s Step, parts ...Input) bool {

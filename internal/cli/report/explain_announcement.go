@@ -70,7 +70,7 @@ func (e *explainer) advertisements(o planner.Outlook) bool {
 		return true
 	}
 	step.Verdict, step.Text = VerdictFailed, fmt.Sprintf("no advertisement selects pool %s and this Service, so the address is not announced", o.Pool)
-	e.step(step, "create an L2Advertisement or BGPAdvertisement with ipAddressPools: ["+o.Pool+"], or change an existing one")
+	e.step(step, "create an "+e.config.AdvertisementsFor(o.Pool)+" with ipAddressPools: ["+o.Pool+"], or change an existing one")
 	return false
 }
 

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"heraldlb.io/herald/internal/problem"
@@ -23,6 +22,7 @@ type Finding struct {
 	object  object
 	address string // the only affected address; empty if there can be several
 	node    string // that has the problem, or would announce the address
+	pool    string // that it is about, if that is known
 	cause   cause  // findings with the same one become one Cause
 	summary string // the message about all findings with the same cause, if it differs from Message
 }
@@ -58,11 +58,6 @@ func found(p problem.Problem, o object, message string) Finding {
 		f.node = o.name
 	}
 	return f
-}
-
-// remedyFor returns what to do if an object has a problem.
-func remedyFor(p problem.Problem, o object) string {
-	return strings.NewReplacer("NAMESPACE", o.namespace, "NAME", o.name).Replace(p.Remedy)
 }
 
 func (f Finding) since(t time.Time) Finding {
@@ -125,7 +120,9 @@ var rules = []func(*Snapshot, *Status) []Finding{
 func findings(s *Snapshot, st *Status) []Finding {
 	var all []Finding
 	for _, rule := range rules {
-		all = append(all, rule(s, st)...)
+		for _, f := range rule(s, st) {
+			all = append(all, s.fitted(f))
+		}
 	}
 	return sorted(all)
 }

@@ -77,7 +77,9 @@ func (c *counter) unservedOnNodes(svc *corev1.Service, held service.Addresses) b
 	if why == nil || len(held.From(service.OnNode)) == 0 {
 		return false
 	}
-	c.wait(found(problem.Unannounced.Of(why.Reason), serviceObject(svc), why.Message).since(why.LastTransitionTime.Time))
+	f := found(problem.Unannounced.Of(why.Reason), serviceObject(svc), why.Message)
+	f.pool = held.From(service.OnNode)[0].Pool
+	c.wait(f.since(why.LastTransitionTime.Time))
 	return true
 }
 

@@ -36,9 +36,6 @@ func PodState(p *corev1.Pod) string {
 	return why
 }
 
-const pullRemedy = "push the image to a registry that the node reaches, with a pull secret if it needs a password " +
-	"(make install REGISTRY=... PULL_SECRET=...), or load the image into the node"
-
 // CannotPull reports whether a pod's node has failed to get one of its images.
 func CannotPull(p *corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.ContainerStatuses, cannotPull)

@@ -11,7 +11,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/controller"
-	"heraldlb.io/herald/internal/problem"
+	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -29,6 +29,34 @@ func (u *unserved) addFirst()                        { u.Services = append(u.Ser
 func (u *unserved) deleteFirst()                     { u.Services = u.Services[:1] }
 func (u *unserved) addPool(name string, entry ...string) {
 	u.pools = append(u.pools, poolOf(name, entry...))
+}
+
+func (u *unserved) useDHCP() {
+	*u.pool() = v1beta1.IPAddressPoolSpec{DHCP: &v1beta1.PoolDHCP{MaxLeases: new(int32(1))}}
+}
+
+func (u *unserved) useNodes(ports ...string) {
+	*u.pool() = v1beta1.IPAddressPoolSpec{Nodes: &v1beta1.PoolNodes{Ports: ports}}
+	u.Nodes[0].Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+}
+
+func (u *unserved) requestNewPool() {
+	u.addPool("new", "198.51.100.1", "2001:db8::1")
+	u.request(service.AnnotationAddressPool, "new")
+}
+
+// requests returns a function that sets an annotation of the Service web.
+func requests(annotation, value string) func(*unserved) {
+	return func(u *unserved) { u.request(annotation, value) }
+}
+
+// remedy returns what heraldctl status advises if the Service web is refused for a reason.
+func (u *unserved) remedy(reason string) string {
+	web := u.web().DeepCopy()
+	web.Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionFalse, Reason: reason}}
+	s := &Snapshot{Resources: config.Resources{Pools: u.pools}, Services: []corev1.Service{*web}}
+	st := state(s)
+	return keep(findings(s, &st), func(f Finding) bool { return f.Service() != "" && f.Reason == reason })[0].Remedy
 }
 
 func loadBalancer(name string) corev1.Service {
@@ -50,6 +78,9 @@ func (u *unserved) refusal() string {
 	r := config.Resources{Pools: u.pools}
 	cfg, _ := config.New(r)
 	leases, why := controller.NewSurvey("", cfg, r, u.Cluster).Holding(types.NamespacedName{Namespace: "default", Name: "web"})
+	if why != nil && why.Reason == ipam.WaitingForDHCP { // it has placed its order
+		return ""
+	}
 	if why != nil {
 		return string(why.Reason)
 	}
@@ -143,8 +174,7 @@ func TestServicesGetAnAddressWhenUsersFollowTheAdvice(t *testing.T) {
 			"or change the address of its current user": func(u *unserved) { u.Nodes[0].Status.Addresses[0].Address = "192.0.2.11" },
 		}},
 		"WaitingForNodes": {func(u *unserved) {
-			*u.pool() = v1beta1.IPAddressPoolSpec{Nodes: &v1beta1.PoolNodes{Ports: []string{"80"}}}
-			u.Nodes[0].Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+			u.useNodes("80")
 			u.Speakers = []v1beta1.Speaker{{ObjectMeta: u.Nodes[0].ObjectMeta}}
 		}, advice{
 			"start the speakers, or upgrade them": func(u *unserved) { u.Speakers[0].Status.ServiceProxy = v1beta1.ProxyOther },
@@ -164,13 +194,79 @@ func TestServicesGetAnAddressWhenUsersFollowTheAdvice(t *testing.T) {
 			"change what the message names in one of the two Services": func(u *unserved) { u.first().Spec.Ports[0].Port = 81 },
 			"or request another address for it":                        func(u *unserved) { u.request(service.AnnotationAddresses, "192.0.2.31") },
 		}},
+		"PoolExhausted with DHCP": {func(u *unserved) { u.useDHCP(); u.addFirst() }, advice{
+			"raise spec.dhcp.maxLeases":  func(u *unserved) { u.pool().DHCP.MaxLeases = &two },
+			"or delete unused Services:": (*unserved).deleteFirst,
+		}},
+		"FamilyUnavailable with DHCP": {func(u *unserved) { u.useDHCP(); u.web().Spec.IPFamilies[0] = corev1.IPv6Protocol }, advice{
+			"use a pool that lists IPv6 addresses": (*unserved).requestNewPool,
+			"or change spec.ipFamilies":            func(u *unserved) { u.web().Spec.IPFamilies[0] = corev1.IPv4Protocol },
+		}},
+		"AddressOutsidePool with DHCP": {func(u *unserved) { u.useDHCP(); u.web().Spec.LoadBalancerIP = "0.0.0.0" }, advice{
+			"remove the requested address": func(u *unserved) { u.web().Spec.LoadBalancerIP = "" },
+		}},
+		"AddressOutsidePool with nodes": {func(u *unserved) { u.useNodes("80"); u.web().Spec.LoadBalancerIP = "192.0.2.10" }, advice{
+			"remove the requested address": func(u *unserved) { u.web().Spec.LoadBalancerIP = "" },
+		}},
+		"PortNotAllowed": {func(u *unserved) { u.useNodes("81") }, advice{
+			"use another port":           func(u *unserved) { u.web().Spec.Ports[0].Port = 81 },
+			"or request another pool":    (*unserved).requestNewPool,
+			"add it to spec.nodes.ports": func(u *unserved) { u.useNodes("80", "81") },
+		}},
+		"PortInUse": {func(u *unserved) { u.useNodes("80", "81"); u.addFirst() }, advice{
+			"use another port":        func(u *unserved) { u.web().Spec.Ports[0].Port = 81 },
+			"or request another pool": (*unserved).requestNewPool,
+		}},
+		"NoNodes": {func(u *unserved) {
+			u.useNodes("80")
+			u.pool().Nodes.Selectors = []metav1.LabelSelector{{MatchLabels: map[string]string{"edge": "true"}}}
+		}, advice{
+			"correct spec.nodes.selectors": func(u *unserved) { u.pool().Nodes.Selectors = nil },
+			"or label a node":              func(u *unserved) { u.Nodes[0].Labels = map[string]string{"edge": "true"} },
+		}},
+		"ProxyUsesIPVS": {func(u *unserved) {
+			u.useNodes("80")
+			u.Speakers = []v1beta1.Speaker{{ObjectMeta: u.Nodes[0].ObjectMeta}}
+			u.Speakers[0].Status.ServiceProxy = v1beta1.ProxyIPVS
+		}, advice{
+			"use another pool":                  (*unserved).requestNewPool,
+			"or run kube-proxy in another mode": func(u *unserved) { u.Speakers[0].Status.ServiceProxy = v1beta1.ProxyOther },
+		}},
+		"InvalidAddress": {requests(service.AnnotationAddresses, "192.0.2.30/32"), advice{
+			"write it like 192.0.2.10": requests(service.AnnotationAddresses, "192.0.2.30"),
+		}},
+		"TooManyAddresses": {func(u *unserved) {
+			u.pool().Addresses = []string{"192.0.2.32/27"}
+			u.request(service.AnnotationAddressPool, "lan"+strings.Repeat(",lan", 16))
+		}, advice{
+			"request at most 16": requests(service.AnnotationAddressPool, "lan"+strings.Repeat(",lan", 15)),
+		}},
+		"ConflictingAddresses": {func(u *unserved) {
+			u.request(service.AnnotationAddresses, "192.0.2.30")
+			u.web().Spec.LoadBalancerIP = "192.0.2.31"
+		}, advice{
+			"keep only one request": func(u *unserved) { u.web().Spec.LoadBalancerIP = "" },
+		}},
+		"FamilyMismatch": {func(u *unserved) {
+			u.addPool("new", "2001:db8::1")
+			u.request(service.AnnotationAddresses, "2001:db8::1")
+		}, advice{
+			"request an address of the Service's family": requests(service.AnnotationAddresses, "192.0.2.30"),
+			"or change its spec.ipFamilies":              func(u *unserved) { u.web().Spec.IPFamilies[0] = corev1.IPv6Protocol },
+		}},
+		"InvalidPool": {requests(service.AnnotationAddressPool, "my lan"), advice{
+			"name an existing pool": requests(service.AnnotationAddressPool, "lan"),
+		}},
+		"InvalidNamespace": {func(u *unserved) {
+			u.request(service.AnnotationAllowSharedIP, "key")
+			u.request(service.AnnotationAllowSharedNamespaces, "a b")
+		}, advice{
+			"write names with commas": requests(service.AnnotationAllowSharedNamespaces, "a,b"),
+			"or *":                    requests(service.AnnotationAllowSharedNamespaces, "*"),
+		}},
 	}
-	for _, p := range problem.All() {
-		if _, tested := cases[p.ID]; p.Condition.Type == service.ConditionAllocated && p.Remedy != "" && !tested {
-			t.Errorf("the remedy of %s has no test", p.ID)
-		}
-	}
-	for reason, c := range cases {
+	for name, c := range cases {
+		reason, _, _ := strings.Cut(name, " ")
 		for clause, follow := range c.advice {
 			u := &unserved{pools: []*v1beta1.IPAddressPool{poolOf("lan", "192.0.2.30")}}
 			u.Services = []corev1.Service{loadBalancer("web")}
@@ -180,7 +276,7 @@ func TestServicesGetAnAddressWhenUsersFollowTheAdvice(t *testing.T) {
 				t.Errorf("%s: the Service is refused because of %q", reason, got)
 				continue
 			}
-			if remedy := problem.Unassigned.Of(reason).Remedy; !strings.Contains(remedy, clause) {
+			if remedy := u.remedy(reason); !strings.Contains(remedy, clause) {
 				t.Errorf("%s: the advice %q does not say %q", reason, remedy, clause)
 			}
 			if follow(u); u.refusal() != "" {

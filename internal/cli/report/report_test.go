@@ -348,10 +348,19 @@ func TestStatusReportsBFDSessionsThatAreDown(t *testing.T) {
 func TestOtherHeraldIsFoundByNamespace(t *testing.T) {
 	s := &Snapshot{Namespace: "herald-system"}
 	for namespace, want := range map[string]int{"herald-system": 0, "herald-lab": 1} {
-		s.Workloads = []Workload{{"Deployment", namespace, "herald-controller", []string{"localhost/herald-controller:dev"}}}
+		s.Workloads = []Workload{{"Deployment", namespace, "herald-controller", []string{"localhost/herald-controller:dev"}, ""}}
 		got := otherLoadBalancers(s, nil)
 		if len(got) != want {
 			t.Errorf("in %s: %+v, want %d", namespace, got, want)
+		}
+	}
+}
+
+func TestLoadBalancerWithItsOwnClassIsNoRival(t *testing.T) {
+	for class, want := range map[string]int{"": 1, "heraldlb.io/herald": 1, "example.com/lb": 0} {
+		s := &Snapshot{Workloads: []Workload{{Images: []string{"metallb/controller"}, Class: class}}}
+		if got := otherLoadBalancers(s, nil); len(got) != want {
+			t.Errorf("with the class %q: %+v, want %d", class, got, want)
 		}
 	}
 }

@@ -123,6 +123,7 @@ func missingCRDs(s *Snapshot, _ *Status) (out []Finding) {
 
 func missingRights(s *Snapshot, _ *Status) (out []Finding) {
 	missing := map[string][]string{} // by service account
+	lacksMore := map[string]bool{}   // than passwords
 	for _, r := range s.Rights {
 		if r.Reviewed && !r.Allowed {
 			what := r.Verb + " " + r.Resource
@@ -133,11 +134,17 @@ func missingRights(s *Snapshot, _ *Status) (out []Finding) {
 				what += "/" + r.Name
 			}
 			missing[r.Account] = append(missing[r.Account], what)
+			isPassword := r.Resource == "secrets" && r.Name != "" && r.Name != kube.GossipSecret
+			lacksMore[r.Account] = lacksMore[r.Account] || !isPassword
 		}
 	}
 	for _, account := range slices.Sorted(maps.Keys(missing)) {
 		message := "missing permissions: " + strings.Join(missing[account], ", ")
-		out = append(out, found(problem.NotAllowed, object{kind: "ServiceAccount", name: account}, message).alone())
+		p := problem.SecretNotAllowed
+		if lacksMore[account] {
+			p = problem.NotAllowed
+		}
+		out = append(out, found(p, object{kind: "ServiceAccount", name: account}, message).alone())
 	}
 	return out
 }
@@ -146,10 +153,11 @@ func podProblems(s *Snapshot, _ *Status) (out []Finding) {
 	for i := range s.Pods {
 		if p := &s.Pods[i]; !kube.PodReady(p) && p.DeletionTimestamp == nil {
 			message := "not ready on node " + p.Spec.NodeName + ": " + PodState(p)
-			f := found(problem.PodNotReady, object{"Pod", p.Namespace, p.Name}, message).alone()
+			kind := problem.PodNotReady
 			if CannotPull(p) { // so there are no logs
-				f.Remedy = pullRemedy
+				kind = problem.ImageNotPulled
 			}
+			f := found(kind, object{"Pod", p.Namespace, p.Name}, message).alone()
 			for _, c := range p.Status.Conditions {
 				if c.Type == corev1.PodReady {
 					f.Since = c.LastTransitionTime.Time
@@ -238,6 +246,9 @@ func otherLoadBalancers(s *Snapshot, _ *Status) (out []Finding) {
 		return nil // Herald does not serve Services without a class
 	}
 	for _, w := range s.Workloads {
+		if w.Class != "" && w.Class != service.Class {
+			continue
+		}
 		for _, part := range slices.Sorted(maps.Keys(loadBalancerImages)) {
 			if w.Namespace == s.Namespace && part == ownImage {
 				continue

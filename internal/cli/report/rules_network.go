@@ -159,6 +159,7 @@ func brokenSessions(s *Snapshot, st *Status) (out []Finding) {
 			why = cmp.Or(p.LastError, "no error was reported")
 			message := fmt.Sprintf("node %s %s, and is %s: %s", p.Node, state, cmp.Or(p.Reason, p.State), why)
 			f = found(problem.SessionNotEstablished, peer, message).since(p.Since.Time)
+			f.Remedy = cmp.Or(problem.Unresolved.Of(p.Reason).Remedy, f.Remedy) // if it waits, the router is not at fault
 		}
 		f.cause = p.cause()
 		where := Count(total[p.Peer], "node")

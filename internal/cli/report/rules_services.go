@@ -21,13 +21,11 @@ func invalidConfiguration(s *Snapshot, _ *Status) (out []Finding) {
 	}
 	if c := condition(s.Documents, config.ConditionAccepted); c.Status == metav1.ConditionFalse {
 		f := found(problem.Rejected.Of(c.Reason), object{config.KindConfigMap, s.Namespace, s.ConfigMap}, c.Message)
-		f.Remedy = "correct it, and check it first with heraldctl validate -f FILE"
 		out = append(out, f.alone())
 	}
 	return out
 }
 
-// invalidObject has no remedy: the message contains it.
 func invalidObject(p config.Problem) Finding {
 	reasons := problem.Rejected
 	if p.Condition != config.ConditionAccepted {
@@ -54,7 +52,7 @@ func emptyPools(s *Snapshot, st *Status) (out []Finding) {
 			kind = problem.PoolNotConsidered
 		}
 		f := found(kind, object{kind: KindPool, name: p.Name}, p.Message).since(p.since)
-		f.cause.subject = p.Name
+		f.pool, f.cause.subject = p.Name, p.Name
 		out = append(out, f)
 	}
 	return out

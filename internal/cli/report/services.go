@@ -111,7 +111,7 @@ func (c *counter) addresses(svc *corev1.Service) service.Addresses {
 	case allocated.Reason == string(ipam.WaitingForDHCP) && lacksLease(svc): // see leaseFinding
 	case allocated.Status != metav1.ConditionTrue:
 		f := found(problem.Unassigned.Of(allocated.Reason), serviceObject(svc), allocated.Message)
-		f.cause.subject = svc.Annotations[service.AnnotationAddressPool]
+		f.pool, f.cause.subject = requestedPool(svc), svc.Annotations[service.AnnotationAddressPool]
 		if f.cause.subject != "" && f.Reason == string(ipam.PoolExhausted) {
 			f.cause.problem = problem.PoolUnavailable.Of(f.Reason)
 		}
@@ -130,7 +130,11 @@ func leaseFinding(svc *corev1.Service) Finding {
 	if len(service.AddressesOf(svc).Assigned()) == 0 {
 		p.Severity, p.Affects = problem.Error, problem.TheService
 	}
-	f := found(p, serviceObject(svc), strings.TrimSuffix(leased.Message, ": "+p.Remedy))
+	f := found(p, serviceObject(svc), leased.Message)
+	start, _, _ := strings.Cut(p.Remedy, problem.Pool)
+	if message, rest, has := strings.Cut(leased.Message, ": "+start); has && start != "" { // with the name of the pool
+		f.Message, f.Remedy, f.cause.subject = message, start+rest, rest
+	}
 	return f.since(leased.LastTransitionTime.Time)
 }
 
@@ -148,7 +152,7 @@ func (c *counter) unannounced(svc *corev1.Service, h service.Held) *Finding {
 	o := serviceObject(svc)
 	because := func(p problem.Problem, why string) Finding {
 		f := found(p, o, h.Addr.String()+" is not announced: "+why)
-		f.address, f.summary = h.Addr.String(), why
+		f.address, f.pool, f.summary = h.Addr.String(), h.Pool, why
 		return f
 	}
 	f := because(problem.NotAnnounced, cmp.Or(c.former[holding{o.key(), h.Addr}], "no speaker reports why"))
@@ -170,6 +174,10 @@ func (c *counter) unannounced(svc *corev1.Service, h service.Held) *Finding {
 		}
 	}
 	f = c.blame(f)
+	if h.Addr.Is4() && lacksLease(svc) && service.Leased(svc).Reason == string(v1beta1.LeaseSubnetLost) {
+		lost := leaseFinding(svc)
+		f.cause, f.Remedy = lost.cause, lost.Remedy
+	}
 	return &f
 }
 

@@ -29,7 +29,7 @@ func (s Session) cause() cause {
 	case s.dead:
 		return deadNodes
 	case !s.Up():
-		return cause{problem.SessionNotEstablished, s.Peer}
+		return cause{problem.SessionNotEstablished, s.Peer + " " + s.Reason} // a node that waits needs another remedy
 	case s.bfdDown():
 		return cause{problem.BFDDown, s.Peer}
 	}

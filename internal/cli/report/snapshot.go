@@ -68,6 +68,7 @@ type Snapshot struct {
 type Workload struct {
 	Kind, Namespace, Name string
 	Images                []string
+	Class                 string // its flag --lb-class, which Herald and MetalLB have
 }
 
 func (s *Snapshot) cluster() controller.Cluster {

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
+	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/tools/oci/images"
 )
 
@@ -24,9 +25,6 @@ const (
 
 	controllerName = "herald-controller"
 	speakerName    = "herald-speaker"
-
-	// annotationManifest on the controllers' Deployment is the path of the manifest that this program has applied.
-	annotationManifest = "heraldlb.io/manifest"
 )
 
 // manifest is a file with all objects of an installation.
@@ -104,7 +102,7 @@ func (p *plan) final(refs references) (*manifest, error) {
 	for _, o := range m.objects {
 		isController := is(o, "Deployment", controllerName)
 		if isController {
-			err = errors.Join(err, unstructured.SetNestedField(o.Object, m.path, "metadata", "annotations", annotationManifest))
+			err = errors.Join(err, unstructured.SetNestedField(o.Object, m.path, "metadata", "annotations", report.AnnotationManifest))
 		}
 		switch {
 		case p.pullSecret == "":

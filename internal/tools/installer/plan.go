@@ -74,10 +74,10 @@ func manifestPath(o options, s *report.Snapshot) (string, error) {
 	if s.Deployment == nil {
 		return cmp.Or(o.manifest, defaultManifest), nil
 	}
-	if release := s.Deployment.Annotations["meta.helm.sh/release-name"]; release != "" {
+	if release := s.Deployment.Annotations[report.AnnotationRelease]; release != "" {
 		return "", fmt.Errorf("the Helm release %s/%s manages Herald: upgrade it with helm (docs/upgrade.md)", s.Namespace, release)
 	}
-	path := cmp.Or(o.manifest, s.Deployment.Annotations[annotationManifest])
+	path := cmp.Or(o.manifest, s.Deployment.Annotations[report.AnnotationManifest])
 	if path == "" {
 		return "", fmt.Errorf("namespace %s has a Herald that make install has not installed, with settings that it does not know: "+
 			"name the manifest that replaces them, such as MANIFEST=%s", s.Namespace, defaultManifest)

@@ -64,8 +64,8 @@ func TestPlan(t *testing.T) {
 		{"beside it by force", options{force: true}, []change{metalLB}, defaultManifest + " for"},
 		{"only observing it", options{manifest: observe}, []change{metalLB}, observe + " for"},
 		{"no longer only observing it", options{manifest: defaultManifest},
-			[]change{metalLB, installed(annotationManifest, observe, "--observe")}, "would compete"},
-		{"an upgrade beside it changes nothing for the worse", options{}, []change{metalLB, installed(annotationManifest, layer2)}, layer2 + " for"},
+			[]change{metalLB, installed(report.AnnotationManifest, observe, "--observe")}, "would compete"},
+		{"an upgrade beside it changes nothing for the worse", options{}, []change{metalLB, installed(report.AnnotationManifest, layer2)}, layer2 + " for"},
 
 		{"Helm has installed Herald", options{manifest: layer2}, []change{installed("meta.helm.sh/release-name", "lb")}, "Helm release herald-system/lb"},
 		{"kubectl has", options{}, []change{installed("other", "")}, "settings that it does not know"},
