@@ -24,7 +24,7 @@ func TestRandomHistoriesOfLeases(t *testing.T) {
 	const maxLeases = 4
 	var full, blocking int // histories that have reached the limits
 	for seed := range uint64(*leaseHistories) {
-		inLeaseLAN(t, seed, maxLeases, func(l *leaseLAN) {
+		inLeaseLAN(t, seed, maxLeases, func(l *leaseLAN) { // the clients' own delays do not follow the seed
 			h := leaseHistory{leaseLAN: l, live: map[types.NamespacedName]*corev1.Service{}, names: map[*corev1.Service]string{}}
 			l.useElsewhere(h.usedInCluster())
 			for range 80 {

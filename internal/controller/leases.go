@@ -223,7 +223,7 @@ func (p *leasePart) sortedLeases() (all []*lease) {
 	return all
 }
 
-// withAddress returns the lease that has an address, or nil. If a server has granted it twice, it prefers one in use.
+// withAddress returns the lease that has an address, or nil. Earlier versions can list two: it prefers one in use.
 func (t *leaseTable) withAddress(addr netip.Addr) (found *lease) {
 	for _, l := range t.leases {
 		if l.addr() == addr && (found == nil || found.services == nil && (l.services != nil || found.UnusedSince != nil)) {
@@ -312,6 +312,9 @@ func (p *leasePart) applyReport(l *lease, f leaseFacts) {
 	case p.obstacle(granted) == "":
 		if !l.ordered && l.services != nil {
 			p.moveServices(l, granted)
+		}
+		if forgotten := l.table.withAddress(granted); forgotten != nil { // no Service holds it, or that would be an obstacle
+			forgotten.Address, forgotten.progress = "", progress{}
 		}
 		l.Address, l.Expires, l.taken = granted.String(), nil, false
 	}

@@ -247,6 +247,18 @@ func TestUnusedLeasesAreKeptAndThenReleased(t *testing.T) {
 	}
 }
 
+func TestKeptLeaseLosesAnAddressThatTheServerGrantsAgain(t *testing.T) {
+	l := newLeasing(t, usualDHCP)
+	old := l.add(balanced("old", 0))
+	l.grant(old, "192.0.2.50")
+	l.grant(old, "192.0.2.50")
+	l.remove(old)
+	l.grant(l.add(balanced("new", 1)), "192.0.2.50")
+	if again := l.of(l.add(old)); again.Address != "" || again.Declined != "" {
+		t.Errorf("the Service is created again, and has the lease %+v", again.PoolLease)
+	}
+}
+
 func TestHostNamesAreUnique(t *testing.T) {
 	l := newLeasing(t, config.DHCP{MaxLeases: 20, Hostname: "{name}"})
 	second := balanced("web", 1)
