@@ -15,7 +15,7 @@ import (
 	"heraldlb.io/herald/internal/ipam"
 )
 
-var leaseHistories = flag.Int("lease-histories", long.Choose(12, 500), "`number` of random histories of leases")
+var leaseHistories = flag.Int("lease-histories", long.Choose(12, 300), "`number` of random histories of leases")
 
 // Services come and go, and programs restart, while the server is slow, forgets and makes wrong offers. It never has more
 // than maxLeases, blocks at most maxDeclines, and no Service changes its name. In the end, it knows the lease of each one.

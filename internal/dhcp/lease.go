@@ -123,8 +123,8 @@ func (l *lease) round(ctx context.Context, link *link) (result Result, again boo
 	found := l.discover(ctx, t, c.consider)
 	offer := c.best
 	switch {
-	case offer == nil && c.unusable.State != "":
-		return c.unusable, true
+	case offer == nil && c.failure.State != "":
+		return c.failure, true
 	case offer == nil && t.err != nil:
 		return l.cannotSend(t.err), false
 	case offer == nil:

@@ -25,9 +25,9 @@ const (
 // choice collects the offers for one DISCOVER.
 type choice struct {
 	*lease
-	t        *transaction
-	best     *reply // the one to take, or nil
-	unusable Result // about the last one that cannot be used
+	t       *transaction
+	best    *reply // the one to take, or nil
+	failure Result // about the last one that cannot be used
 }
 
 // consider adds an offer. It reports whether no other one can be better.
@@ -42,7 +42,7 @@ func (c *choice) consider(offer *reply) (isBest bool) {
 		c.best = cmp.Or(c.best, offer)
 		return !c.keeps()
 	}
-	if offer.addr == c.unusable.Addr {
+	if offer.addr == c.failure.Addr {
 		return false // the answer to a repeated DISCOVER
 	}
 	if offer.addr == c.Declined && c.declines < declineRepeats {
@@ -50,9 +50,14 @@ func (c *choice) consider(offer *reply) (isBest bool) {
 		c.t.send(c.message(dhcpv4.MessageTypeDecline, withAddress(offer.addr), withServer(offer.server)))
 	}
 	c.suggestNear(offer)
-	message := fmt.Sprintf("DHCP server %v offers %v on %s, but %s", offer.server, offer.addr, c.On.Name, why)
-	c.unusable = Result{State: v1beta1.LeaseOfferDeclined, Addr: offer.addr, Message: message}
+	c.failure = c.unusable(offer, why)
 	return false
+}
+
+// unusable returns the Result of an offer that must not be taken. why is a clause.
+func (l *lease) unusable(offer *reply, why string) Result {
+	message := fmt.Sprintf("DHCP server %v offers %v on %s, but %s", offer.server, offer.addr, l.On.Name, why)
+	return Result{State: v1beta1.LeaseOfferDeclined, Addr: offer.addr, Message: message}
 }
 
 // suggestNear selects the address that the next DISCOVER asks for. Otherwise, dnsmasq repeats its offer until it is declined.
@@ -76,12 +81,14 @@ func (c *choice) suggest(addr netip.Addr) {
 	}
 }
 
+const outsideSubnets = "it is outside the subnets of the interface"
+
 // whyUnusable returns why an address must not be taken from the server of an offer, as a clause, or an empty text.
 func (c *choice) whyUnusable(addr netip.Addr, offer *reply) string {
 	subnet, user := c.subnetOf(addr), c.client.user(addr)
 	switch {
 	case !subnet.IsValid() || !addr.IsGlobalUnicast():
-		return "it is outside the subnets of the interface"
+		return outsideSubnets
 	case addr == subnet.Addr() || addr == netipx.PrefixLastIP(subnet):
 		return "it is the network or broadcast address"
 	case user != "":

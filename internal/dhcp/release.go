@@ -1,6 +1,7 @@
 package dhcp
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 
@@ -14,11 +15,15 @@ import (
 func (l *lease) release(ctx context.Context, link *link) Result {
 	t := link.begin()
 	defer t.end()
-	offered := false
+	released, result := Result{State: v1beta1.LeaseReleased}, Result{}
 	found := l.discover(ctx, t, func(offer *reply) bool {
-		offered = true
+		if !l.subnetOf(offer.addr).IsValid() { // that shows nothing, and may come from a wrong server
+			result = cmp.Or(result, l.unusable(offer, outsideSubnets))
+			return false
+		}
+		result = released
 		l.sendRelease(t, offer, offer.addr)
-		if l.addr != offer.addr {
+		if l.addr != offer.addr && l.subnetOf(l.addr).IsValid() {
 			l.sendRelease(t, offer, l.addr)
 		}
 		t.endWithin(ackPatience) // a second server may have the lease
@@ -27,18 +32,16 @@ func (l *lease) release(ctx context.Context, link *link) Result {
 	if t.err != nil {
 		return l.cannotSend(t.err)
 	}
-	silence := l.silence(found)
-	neverHeard := silence.State == v1beta1.LeaseRequestsDropped && !l.addr.IsValid()
-	if offered || silence.State == v1beta1.LeaseNoOffer || neverHeard {
-		return Result{State: v1beta1.LeaseReleased}
+	result = cmp.Or(result, l.silence(found))
+	neverHeard := result.State == v1beta1.LeaseRequestsDropped && !l.addr.IsValid()
+	if result.State == v1beta1.LeaseNoOffer || neverHeard {
+		return released
 	}
-	return silence
+	return result
 }
 
 // sendRelease gives an address back to the server of an offer. Servers do not answer.
 func (l *lease) sendRelease(t *transaction, offer *reply, addr netip.Addr) {
-	if l.subnetOf(addr).IsValid() {
-		m := l.message(dhcpv4.MessageTypeRelease, withServer(offer.server), dhcpv4.WithClientIP(addr.AsSlice()))
-		t.sendTo(m, offer.server, offer.sender)
-	}
+	m := l.message(dhcpv4.MessageTypeRelease, withServer(offer.server), dhcpv4.WithClientIP(addr.AsSlice()))
+	t.sendTo(m, offer.server, offer.sender)
 }
