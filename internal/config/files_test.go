@@ -66,12 +66,12 @@ func TestProblemsInListsHaveTheirLines(t *testing.T) {
 
 func TestListEntryOfWrongTypeIsReportedWithIndex(t *testing.T) {
 	for entry, want := range map[string]string{
-		"[192.0.2.0/24]": "spec.addresses[1] is a list and should be a string",
-		"{a: b}":         "spec.addresses[1] is a mapping and should be a string",
-		"7":              "spec.addresses[1] is a number and should be a string",
+		"[192.0.2.0/24]": `spec.addresses[1] is a list and should be a string: write one value in quotes, as in - "192.0.2.0/24"`,
+		"{a: b}":         `spec.addresses[1] is a mapping and should be a string: write one value in quotes, as in - "VALUE"`,
+		"7":              `spec.addresses[1] is a number and should be a string: write one value in quotes, as in - "7"`,
 	} {
 		_, problems := config.Parse("cm", map[string]string{"a": poolLAN + "  - " + entry + "\n"})
-		if len(problems) != 1 || !strings.HasPrefix(problems[0].Message, want) || problems[0].Field != `data["a"] line 8` {
+		if len(problems) != 1 || problems[0].Message != want || problems[0].Field != `data["a"] line 8` {
 			t.Errorf("%s: %v, want %s", entry, problems, want)
 		}
 	}
