@@ -34,15 +34,16 @@ func (c *Config) Relocate(pool string) string {
 // Renumber says how a user moves Services to the addresses that a pool contains now.
 func Renumber(pool string) string {
 	return "annotate the pool, which moves every Service whose address is outside it until you remove the annotation: " +
-		renumberCommand(pool)
+		RenumberCommand(pool)
 }
 
 // LeaseAgain says what to do about a lease that has lost its subnet.
 func LeaseAgain(pool string) string {
 	return "restore that network, or annotate the pool, which gives each such Service a new lease until you remove the " +
-		"annotation: " + renumberCommand(pool)
+		"annotation: " + RenumberCommand(pool)
 }
 
-func renumberCommand(pool string) string {
+// RenumberCommand returns the command that sets AnnotationRenumber on a pool.
+func RenumberCommand(pool string) string {
 	return fmt.Sprintf("kubectl annotate ipaddresspool %s %s=true", pool, AnnotationRenumber)
 }

@@ -111,7 +111,8 @@ func spellOutside(counts []ipam.Count) string {
 	if outside == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; Services keep addresses that it no longer contains (%d): kubectl annotate ipaddresspool %s %s=true moves them", outside, counts[0].Pool, config.AnnotationRenumber)
+	return fmt.Sprintf("; Services keep addresses that it no longer contains (%d): %s moves them",
+		outside, config.RenumberCommand(counts[0].Pool))
 }
 
 // spellPrefix returns the text about the prefix that a pool takes from the nodes.

@@ -85,7 +85,7 @@ const outsideSubnets = "it is outside the subnets of the interface"
 
 // whyUnusable returns why an address must not be taken from the server of an offer, as a clause, or an empty text.
 func (c *choice) whyUnusable(addr netip.Addr, offer *reply) string {
-	subnet, user := c.subnetOf(addr), c.client.user(addr)
+	subnet, user := c.On.SubnetOf(addr), c.client.user(addr)
 	switch {
 	case !subnet.IsValid() || !addr.IsGlobalUnicast():
 		return outsideSubnets
@@ -103,14 +103,4 @@ func (c *choice) whyUnusable(addr netip.Addr, offer *reply) string {
 		return "it is in use"
 	}
 	return ""
-}
-
-// subnetOf returns the subnet of the interface that contains an address, or the zero Prefix.
-func (l *lease) subnetOf(addr netip.Addr) netip.Prefix {
-	for _, subnet := range l.On.Subnets {
-		if subnet.Contains(addr) {
-			return subnet
-		}
-	}
-	return netip.Prefix{}
 }

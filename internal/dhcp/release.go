@@ -17,13 +17,13 @@ func (l *lease) release(ctx context.Context, link *link) Result {
 	defer t.end()
 	released, result := Result{State: v1beta1.LeaseReleased}, Result{}
 	found := l.discover(ctx, t, func(offer *reply) bool {
-		if !l.subnetOf(offer.addr).IsValid() { // that shows nothing, and may come from a wrong server
+		if !l.On.HasSubnetOf(offer.addr) { // that shows nothing, and may come from a wrong server
 			result = cmp.Or(result, l.unusable(offer, outsideSubnets))
 			return false
 		}
 		result = released
 		l.sendRelease(t, offer, offer.addr)
-		if l.addr != offer.addr && l.subnetOf(l.addr).IsValid() {
+		if l.addr != offer.addr && l.On.HasSubnetOf(l.addr) {
 			l.sendRelease(t, offer, l.addr)
 		}
 		t.endWithin(ackPatience) // a second server may have the lease

@@ -84,6 +84,19 @@ func (i Interface) Address(v4 bool) netip.Addr {
 	return i.IPv6
 }
 
+// SubnetOf returns the first subnet of the interface that contains an address, or the zero Prefix.
+func (i Interface) SubnetOf(addr netip.Addr) netip.Prefix {
+	for _, subnet := range i.Subnets {
+		if subnet.Contains(addr) {
+			return subnet
+		}
+	}
+	return netip.Prefix{}
+}
+
+// HasSubnetOf reports whether a subnet of the interface contains an address.
+func (i Interface) HasSubnetOf(addr netip.Addr) bool { return i.SubnetOf(addr).IsValid() }
+
 // MACs returns all MACs that the node's answers on the interface can contain.
 func (i Interface) MACs() []MAC {
 	if i.MAC == (MAC{}) {
@@ -177,7 +190,7 @@ func (s Scope) Includes(i Interface, addr netip.Addr) bool {
 	if slices.ContainsFunc(s.Interfaces, func(pattern string) bool { return config.MatchInterface(pattern, i.Name) }) {
 		return true
 	}
-	return s.BySubnet && slices.ContainsFunc(i.Subnets, func(p netip.Prefix) bool { return p.Contains(addr) })
+	return s.BySubnet && i.HasSubnetOf(addr)
 }
 
 // IsStandIn reports whether this node answers for an absent one.

@@ -24,7 +24,7 @@ func (m Member) Offers() bool { return !m.Away && len(m.Health.Interfaces) > 0 }
 
 // GossipsOn reports whether the member uses one of its interfaces for the ring.
 func (m Member) GossipsOn(i Interface) bool {
-	return slices.ContainsFunc(i.Subnets, func(s netip.Prefix) bool { return s.Contains(m.Addr.Addr()) })
+	return i.HasSubnetOf(m.Addr.Addr())
 }
 
 // SharesLinkWith reports whether two members have a link on which they can pass packets to each other.

@@ -1,6 +1,7 @@
 package speaker
 
 import (
+	"sync"
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -47,7 +48,8 @@ func (p *leasePart) update(c *changes) time.Time {
 	}
 	due := !p.applied || !p.wake.IsZero() && !c.now.Before(p.wake)
 	if due || c.Config != nil || c.Nodes != nil || c.ring || c.links || c.steering {
-		requests, wake := p.planner.Update(c.now, func() []string { return netmon.Uplinks(true) })
+		uplinks := sync.OnceValue(func() []string { return netmon.Uplinks(true) })
+		requests, wake := p.planner.Update(c.now, uplinks)
 		p.driver.Set(requests, leases.UsersIn(p.state))
 		p.applied, p.wake = true, wake
 	}

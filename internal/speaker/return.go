@@ -86,7 +86,7 @@ func (s *shared) routerOn(i network.Interface) bool {
 	}
 	n, known := s.state.Nodes[s.node]
 	return known && slices.ContainsFunc(s.state.Config.BGPPeers, func(p config.BGPPeer) bool {
-		onLink := p.Interface == i.Name || slices.ContainsFunc(i.Subnets, func(s netip.Prefix) bool { return s.Contains(p.Address) })
+		onLink := p.Interface == i.Name || i.HasSubnetOf(p.Address)
 		return onLink && !p.Disabled && p.SelectsNode(n.Labels)
 	})
 }

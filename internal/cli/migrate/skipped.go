@@ -25,7 +25,7 @@ func (p Product) requestPattern() *regexp.Regexp {
 }
 
 // requestIn returns the key and the line of the first request for an address in a node, also within texts such as
-// patches. The key is empty if there is none.
+// patches. Without a request, the key is empty.
 func (c *conversion) requestIn(n *yaml.Node) (key string, line int) {
 	if m := c.requests.FindStringSubmatch(n.Value); m != nil {
 		return m[1], n.Line

@@ -56,7 +56,6 @@ type task struct {
 	config.Lease
 	unlisted bool      // the controller has removed the lease
 	since    time.Time // when the turns began
-	asked    string    // the interface on which this node has last asked for the lease; empty if it never has
 
 	request  *network.LeaseRequest // nil if this node does not ask
 	obstacle network.LeaseResult   // what this node reports about the lease's network, if it has a State
@@ -91,7 +90,7 @@ func (p *Planner) Update(now time.Time, uplinks func() []string) (map[network.MA
 
 // plan returns the task for a listed lease.
 func (p *Planner) plan(l config.Lease, before *task) *task {
-	t := &task{Lease: l, since: p.now, asked: before.asked}
+	t := &task{Lease: l, since: p.now}
 	if before.Addr == l.Addr && before.Released == l.Released && before.MoveTo == l.MoveTo {
 		t.since = cmp.Or(before.since, p.now)
 	}
@@ -102,7 +101,7 @@ func (p *Planner) plan(l config.Lease, before *task) *task {
 		p.askForNew(t)
 	}
 	if l.Released && t.request == nil && before.request != nil { // its last message may have renewed the lease
-		p.askAsBefore(t)
+		p.askOn(t, before.request.On.Name)
 	}
 	if lost != "" && (t.request != nil || p.isFirst(l)) {
 		t.obstacle = network.LeaseResult{State: v1beta1.LeaseSubnetLost, Message: lost}
@@ -149,10 +148,10 @@ func (p *Planner) askForNew(t *task) {
 	}
 }
 
-// askAsBefore asks on the interface that this node has last used for the lease, if it still exists.
-func (p *Planner) askAsBefore(t *task) {
+// askOn asks on an interface of this node, if it still exists.
+func (p *Planner) askOn(t *task, name string) {
 	for _, i := range p.state.Members[p.node].Health.Interfaces {
-		if i.Name == t.asked {
+		if i.Name == name {
 			t.ask(i, t.Addr)
 		}
 	}
@@ -169,12 +168,11 @@ func (p *Planner) cleanUp(t *task) bool {
 	if t.request == nil || stillNeeded || p.isPast(t.since.Add(cleanupTime)) {
 		return false
 	}
-	p.askAsBefore(t)
+	p.askOn(t, t.request.On.Name)
 	return t.request.Action == network.ReleaseLease
 }
 
 func (t *task) ask(on network.Interface, addr netip.Addr) {
-	t.asked = on.Name
 	if t.Released {
 		t.request = &network.LeaseRequest{Action: network.ReleaseLease, On: on, Addr: t.Addr}
 	} else {

@@ -41,12 +41,8 @@ func (n networks) of(node string, suits func(network.Interface) bool) (out []net
 	return out
 }
 
-func hasSubnetOf(i network.Interface, addr netip.Addr) bool {
-	return slices.ContainsFunc(i.Subnets, func(s netip.Prefix) bool { return s.Contains(addr) })
-}
-
 func (n networks) inSubnet(node string, addr netip.Addr) []network.Interface {
-	return n.of(node, func(i network.Interface) bool { return hasSubnetOf(i, addr) })
+	return n.of(node, func(i network.Interface) bool { return i.HasSubnetOf(addr) })
 }
 
 // permits reports whether a pool can have leases on an interface.
@@ -61,7 +57,7 @@ func (n networks) candidates(node string, l config.Lease) []network.Interface {
 	})
 }
 
-// forNew returns the interface on which this node asks for a new address, or why there is none, as a clause.
+// forNew returns the interface on which this node asks for a new address, or else why it cannot ask, as a clause.
 func (n networks) forNew(node string, l config.Lease) (on network.Interface, why string) {
 	all := n.candidates(node, l)
 	if len(all) == 0 {
@@ -77,7 +73,7 @@ func (n networks) forNew(node string, l config.Lease) (on network.Interface, why
 	return on, "the network of its default route is down, or only this node is on it"
 }
 
-// isDefault reports whether an interface of this node has the default route. If there is none, or if it leads to a
+// isDefault reports whether an interface of this node has the default route. If that is missing, or leads to a
 // network of this node alone, the interface with the Node's address is the default.
 func (n networks) isDefault(node string, i network.Interface) bool {
 	uplinks := slices.Clone(n.uplinks())
@@ -116,7 +112,7 @@ func (n networks) whyLost(l config.Lease) string {
 	var exists, shared, hasOther bool
 	for node, m := range n.state.Members {
 		for _, i := range m.Health.Interfaces {
-			has, permitted := hasSubnetOf(i, l.Addr), n.permits(l.Pool, node, i)
+			has, permitted := i.HasSubnetOf(l.Addr), n.permits(l.Pool, node, i)
 			if has && permitted {
 				return ""
 			}
