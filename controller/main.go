@@ -84,7 +84,8 @@ func run(ctx context.Context) error {
 			return work(working, context.WithoutCancel(working))
 		}
 		tasks.Go(func() error { controller.StandBy(working, leading.Load); return nil })
-		lease := leader.Lease{Namespace: common.Namespace, Name: program, Identity: leader.Identity(host, cmdline.Version())}
+		self := leader.Holder{Host: host, Version: cmdline.Version(), ManifestRevision: cmdline.ManifestRevision}
+		lease := leader.Lease{Namespace: common.Namespace, Name: program, Identity: self.NewIdentity()}
 		return leader.Run(working, client.Coordination, lease, logger, work)
 	})
 

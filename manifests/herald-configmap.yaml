@@ -447,6 +447,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
+        heraldlb.io/manifest-revision: "1"
     spec:
       containers:
       - env:
@@ -663,6 +664,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
+        heraldlb.io/manifest-revision: "1"
     spec:
       containers:
       - env:

@@ -3379,6 +3379,12 @@ spec:
                 maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
+              manifestRevision:
+                description: |-
+                  manifestRevision is the revision of the manifests that the speaker was built with. Its pod has the revision of the
+                  installed ones in the label heraldlb.io/manifest-revision. Speakers of earlier versions omit it.
+                format: int32
+                type: integer
               observing:
                 description: 'observing: the speaker runs with --observe. It reports
                   what it would announce, and announces nothing.'
@@ -3986,6 +3992,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
+        heraldlb.io/manifest-revision: "1"
     spec:
       containers:
       - env:
@@ -4515,6 +4522,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
+        heraldlb.io/manifest-revision: "1"
     spec:
       containers:
       - env:

@@ -82,6 +82,12 @@ type SpeakerStatus struct {
 	// +optional
 	Version string `json:"version,omitempty"`
 
+	// manifestRevision is the revision of the manifests that the speaker was built with. Its pod has the revision of the
+	// installed ones in the label heraldlb.io/manifest-revision. Speakers of earlier versions omit it.
+	//
+	// +optional
+	ManifestRevision int32 `json:"manifestRevision,omitempty"`
+
 	// observing: the speaker runs with --observe. It reports what it would announce, and announces nothing.
 	//
 	// +optional

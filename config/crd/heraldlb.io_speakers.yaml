@@ -487,6 +487,12 @@ spec:
                 maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
+              manifestRevision:
+                description: |-
+                  manifestRevision is the revision of the manifests that the speaker was built with. Its pod has the revision of the
+                  installed ones in the label heraldlb.io/manifest-revision. Speakers of earlier versions omit it.
+                format: int32
+                type: integer
               observing:
                 description: 'observing: the speaker runs with --observe. It reports
                   what it would announce, and announces nothing.'

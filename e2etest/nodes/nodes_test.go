@@ -220,7 +220,7 @@ func (s site) nodeOfLeader() string {
 	s.Helper()
 	lease, err := s.Kube.CoordinationV1().Leases("herald-system").Get(s.Context(), "herald-controller", metav1.GetOptions{})
 	s.must(err)
-	name, _ := leader.ParseIdentity(*lease.Spec.HolderIdentity)
+	name := leader.ParseIdentity(*lease.Spec.HolderIdentity).Host
 	pod, err := s.Kube.CoreV1().Pods("herald-system").Get(s.Context(), name, metav1.GetOptions{})
 	s.must(err)
 	return pod.Spec.NodeName

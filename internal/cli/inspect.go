@@ -19,7 +19,7 @@ func Inspect(ctx context.Context, kubeContext, namespace string, warnings io.Wri
 	a.overrides.CurrentContext, a.herald = kubeContext, namespace
 	s, _, err := a.snapshot(ctx, want{
 		needed: []part{serverVersion, nodes, services, workloads, assigners},
-		useful: []part{configuration, speakers},
+		useful: []part{configuration, speakers, daemonSet},
 	})
 	if err != nil {
 		return nil, nil, err

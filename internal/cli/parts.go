@@ -151,7 +151,8 @@ var (
 	}}
 	workloads = part{name: report.InputWorkloads, read: func(ctx context.Context, r *reader) error {
 		add := func(kind string, m metav1.ObjectMeta, p corev1.PodSpec) {
-			w := report.Workload{Kind: kind, Namespace: m.Namespace, Name: m.Name, Class: report.Setting(p, "lb-class", "")}
+			w := report.Workload{Kind: kind, Namespace: m.Namespace, Name: m.Name}
+			w.Class, w.Controllers = report.Setting(p, "lb-class", ""), report.Setting(p, "controllers", "")
 			for _, container := range p.Containers {
 				w.Images = append(w.Images, container.Image)
 			}

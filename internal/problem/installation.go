@@ -69,6 +69,11 @@ var (
 		Meaning: "the leading controller has another version than the speakers",
 		Remedy:  Reinstall + ", with the images of one version",
 	})
+	OutdatedProgram = declare(Problem{
+		ID: "OutdatedProgram", Check: CheckVersions, Severity: Warning,
+		Meaning: "a program is older than the manifest of its pod: an upgrade has kept the old image",
+		Remedy:  "name the images of the manifest's own build in it, or run this in your clone of Herald: make install MANIFEST=YOUR-FILE",
+	})
 	Observing = declare(Problem{
 		ID: service.ReasonObserving, Check: CheckActive, Severity: Warning,
 		Meaning: "controllers or speakers run with --observe: they assign and announce nothing",

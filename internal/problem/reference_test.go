@@ -59,7 +59,7 @@ func row(p Problem) string {
 		meaning += ". It affects " + string(p.Affects)
 	}
 	remedy := p.Remedy
-	for _, c := range []Case{WithDHCP, WithNodes, WithMakeInstall, WithHelm} {
+	for _, c := range []Case{WithDHCP, WithNodes, WithMakeInstall, WithClonedChart, WithHelm} {
 		if other := p.Variant(c); other != "" {
 			remedy += fmt.Sprintf(". **%s:** %s", c, other)
 		}

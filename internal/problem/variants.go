@@ -17,20 +17,25 @@ const (
 	WithDHCP        Case = "With DHCP"
 	WithNodes       Case = "With addresses of nodes"
 	WithMakeInstall Case = "After make install"
+	WithClonedChart Case = "With the chart of a clone"
 	WithHelm        Case = "With Helm"
 )
 
 // Placeholders for what heraldctl knows about an installation.
 const (
-	Registry = "YOUR-REGISTRY"
-	Release  = "RELEASE" // its name and the flag for its namespace
+	Registry = " [REGISTRY=...]" // omitted if the user has none
+	Release  = "RELEASE"         // its name and the flag for its namespace
 )
 
 const (
-	makeInstall = "make install REGISTRY=" + Registry
-	helmUpgrade = "helm upgrade " + Release + " CHART --reset-then-reuse-values --force-conflicts"
+	makeInstall = "make install" + Registry
+	helmFlags   = " --reset-then-reuse-values --force-conflicts"
+	helmUpgrade = "helm upgrade " + Release + " CHART" + helmFlags
+	// UpgradeClonedChart is the command that follows make push.
+	UpgradeClonedChart = "helm upgrade " + Release + " charts/herald --values dist/values.yaml" + helmFlags
 
 	makeAgain = "run this again in your clone of Herald: " + makeInstall
+	pushAgain = "run this in your clone of Herald: make push" + Registry + " && " + UpgradeClonedChart
 	helmAgain = "upgrade to the chart that you have installed: " + helmUpgrade
 
 	removeRequest = "remove the requested address from the Service"
@@ -61,13 +66,18 @@ var variants = []variant{
 	{SecretNotAllowed, WithMakeInstall, makeAgain},
 	{SecretNotAllowed, WithHelm, "add the Secret to the chart value bgp.passwordSecrets, and upgrade the release"},
 	{ControllerSkew, WithMakeInstall, makeAgain},
+	{ControllerSkew, WithClonedChart, pushAgain},
 	{ControllerSkew, WithHelm, "name the images of one version in the chart's values, and upgrade the release"},
-	{ImageNotPulled, WithMakeInstall, "push the images again, and add PULL_SECRET if the registry needs a password: " + makeInstall},
+	{OutdatedProgram, WithMakeInstall, makeAgain},
+	{OutdatedProgram, WithClonedChart, pushAgain},
+	{OutdatedProgram, WithHelm, "use the images of the chart: " + helmUpgrade + " --set image.tag=,controller.image=,speaker.image="},
+	{ImageNotPulled, WithMakeInstall, makeAgain},
+	{ImageNotPulled, WithClonedChart, pushAgain},
 	{Observing, WithMakeInstall, afterComparing + "run: " + makeInstall + " MANIFEST=manifests/herald.yaml"},
 	{Observing, WithHelm, afterComparing + "run: " + helmUpgrade + " --set observe=false"},
 }
 
-// Variant returns the remedy that replaces the problem's own in one of these cases, or an empty text.
+// Variant returns the first remedy that replaces the problem's own in one of these cases, or an empty text.
 func (p Problem) Variant(cases ...Case) string {
 	for _, v := range variants {
 		if v.of.ID == p.ID && v.of.Remedy == p.Remedy && slices.Contains(cases, v.when) {

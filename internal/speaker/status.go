@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cmdline"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/problem"
@@ -57,10 +58,11 @@ func (l *Loop) reportStatus() {
 // status returns the status of this speaker. Its conditions are Ready, ServicePathHealthy, and one for each problem.
 func (l *Loop) status() v1beta1.SpeakerStatus {
 	s := v1beta1.SpeakerStatus{
-		Conditions: []metav1.Condition{readyCondition(l.Ready(), l.announcer.Ready(), l.observes)},
-		Version:    l.version,
-		Observing:  l.observes,
-		Draining:   l.draining,
+		Conditions:       []metav1.Condition{readyCondition(l.Ready(), l.announcer.Ready(), l.observes)},
+		Version:          l.version,
+		ManifestRevision: cmdline.ManifestRevision,
+		Observing:        l.observes,
+		Draining:         l.draining,
 	}
 	if member, ok := l.state.Members[l.node]; ok {
 		s.Conditions = append(s.Conditions, l.servicePathCondition(member.Health))

@@ -31,7 +31,7 @@ func healthy() *Snapshot {
 	one := int32(1)
 	s.Deployment = &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: &one}, Status: appsv1.DeploymentStatus{ReadyReplicas: 1}}
 	s.DaemonSet = &appsv1.DaemonSet{}
-	s.Lease = leaseOf(leader.Identity("controller", "v1"))
+	s.Lease = leaseOf(leader.Holder{Host: "controller", Version: "v1"}.NewIdentity())
 	return s
 }
 
@@ -47,8 +47,8 @@ func checkOf(s *Snapshot, check problem.Check) Check {
 
 func TestDoctorComparesTheVersionsThatProgramsReport(t *testing.T) {
 	for _, c := range []struct{ name, identity, want string }{
-		{"the controller has the speakers' version", leader.Identity("controller", "v1"), VerdictOK},
-		{"it has another one", leader.Identity("controller", "v1_rc1"), VerdictWarning},
+		{"the controller has the speakers' version", leader.Holder{Host: "controller", Version: "v1"}.NewIdentity(), VerdictOK},
+		{"it has another one", leader.Holder{Host: "controller", Version: "v1_rc1"}.NewIdentity(), VerdictWarning},
 		{"it reports none", "controller_KJHGF", VerdictUnknown},
 		{"none leads", "", VerdictUnknown},
 	} {
@@ -58,6 +58,59 @@ func TestDoctorComparesTheVersionsThatProgramsReport(t *testing.T) {
 		s.DaemonSet.Spec.Template.Spec.Containers = []corev1.Container{{Image: "localhost/herald-speaker:dev"}}
 		if got := checkOf(s, problem.CheckVersions); got.Verdict != c.want {
 			t.Errorf("%s: the verdict is %s, want %s", c.name, got.Verdict, c.want)
+		}
+	}
+}
+
+func TestDoctorNamesPodsWhoseProgramIsOlderThanTheirManifest(t *testing.T) {
+	for _, c := range []struct {
+		name, manifest string
+		program        int
+		starting       bool
+		want           string
+	}{
+		{name: "they belong together", manifest: "2", program: 2},
+		{name: "the programs are newer", manifest: "2", program: 10},
+		{name: "both have no revision"},
+		{name: "the programs are older", manifest: "10", program: 2, want: "controller speaker"},
+		{name: "they report no revision", manifest: "1", want: "controller speaker"},
+		{name: "the report is that of the speaker's predecessor", manifest: "1", starting: true, want: "controller"},
+	} {
+		s := healthy()
+		s.Speakers[0].Status.ManifestRevision = int32(c.program)
+		s.Lease = leaseOf(leader.Holder{Host: "controller", Version: "v1", ManifestRevision: c.program}.NewIdentity())
+		for i, name := range []string{"controller", "speaker"} {
+			pod := &s.Pods[i]
+			pod.Name, pod.Labels = name, map[string]string{labelRevision: c.manifest}
+			pod.Spec = corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: name}}}
+			pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: name}}
+			if !c.starting {
+				pod.Status.ContainerStatuses[0].State.Running = &corev1.ContainerStateRunning{}
+			}
+		}
+		var named []string
+		for _, f := range checkOf(s, problem.CheckVersions).Findings {
+			named = append(named, f.object.name)
+		}
+		if got := strings.Join(named, " "); got != c.want {
+			t.Errorf("%s: doctor names %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestDoctorIgnoresCloudControllersThatServeNoServices(t *testing.T) {
+	for _, c := range []struct{ cloud, controllers, want string }{
+		{"openstack", "", VerdictWarning},
+		{"openstack", "*,-route", VerdictWarning},
+		{"openstack", "cloud-node,service", VerdictWarning},
+		{"openstack", "*,-service-lb-controller", VerdictOK},
+		{"openstack", "cloud-node,cloud-node-lifecycle", VerdictOK},
+		{"proxmox", "", VerdictOK},
+	} {
+		s := healthy()
+		s.Workloads = []Workload{{Images: []string{c.cloud + "-cloud-controller-manager:v1"}, Controllers: c.controllers}}
+		if got := checkOf(s, problem.CheckOthers).Verdict; got != c.want {
+			t.Errorf("%+v: the verdict is %s", c, got)
 		}
 	}
 }

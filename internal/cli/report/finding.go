@@ -109,7 +109,8 @@ func sorted(all []Finding) []Finding {
 
 // rules find all problems of package problem.
 var rules = []func(*Snapshot, *Status) []Finding{
-	kubernetesVersion, missingCRDs, missingRights, controllerProblems, podProblems, versionSkew, observingPrograms,
+	kubernetesVersion, missingCRDs, missingRights, controllerProblems, podProblems,
+	versionSkew, outdatedPrograms, observingPrograms,
 	otherLoadBalancers, assigningPlugins, excludedNodes,
 	unreadySpeakers, brokenServicePaths, nodeProblems, addressConflicts, kernelAnswers, brokenSessions,
 	invalidConfiguration, emptyPools, usedAddresses, poolsWithCilium,

@@ -36,6 +36,13 @@ func PodState(p *corev1.Pod) string {
 	return why
 }
 
+// runs reports whether a container of a pod is running.
+func runs(p *corev1.Pod, container string) bool {
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == container && c.State.Running != nil
+	})
+}
+
 // CannotPull reports whether a pod's node has failed to get one of its images.
 func CannotPull(p *corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.ContainerStatuses, cannotPull)

@@ -28,30 +28,57 @@ func remedyFor(p problem.Problem, o object) string {
 
 // fitted returns a Finding with the remedy for this cluster.
 func (s *Snapshot) fitted(f Finding) Finding {
-	way, names := s.installation()
-	if remedy := f.problem.Variant(way, s.kindOfPool(f.pool)); remedy != "" {
-		f.Remedy = strings.NewReplacer(names...).Replace(remedy)
+	if remedy := f.problem.Variant(append(s.installation(), s.kindOfPool(f.pool))...); remedy != "" {
+		f.Remedy = s.FillIn(remedy)
 	}
 	return f
 }
 
-// installation returns how Herald was installed, and pairs of placeholders and their values.
-func (s *Snapshot) installation() (way problem.Case, names []string) {
-	d := s.Deployment
-	switch {
-	case d == nil:
-		return "", nil
-	case d.Annotations[AnnotationRelease] != "":
-		return problem.WithHelm, []string{problem.Release, d.Annotations[AnnotationRelease] + " --namespace " + s.Namespace}
-	case d.Annotations[AnnotationManifest] == "":
-		return "", nil
+// installation returns how Herald was installed.
+func (s *Snapshot) installation() []problem.Case {
+	switch d := s.Deployment; {
+	case s.HelmRelease() != "" && d.Labels["helm.sh/chart"] == "herald-0.0.0-dev":
+		return []problem.Case{problem.WithClonedChart, problem.WithHelm}
+	case s.HelmRelease() != "":
+		return []problem.Case{problem.WithHelm}
+	case d != nil && d.Annotations[AnnotationManifest] != "":
+		return []problem.Case{problem.WithMakeInstall}
 	}
-	for _, c := range d.Spec.Template.Spec.Containers {
-		if end := strings.LastIndex(c.Image, "/"+ownImage); end > 0 {
-			names = []string{problem.Registry, c.Image[:end]}
+	return nil
+}
+
+// FillIn replaces the placeholders for facts of the installation in a command.
+func (s *Snapshot) FillIn(command string) string {
+	registry := s.UsersRegistry()
+	if registry != "" {
+		registry = " REGISTRY=" + registry
+	}
+	return strings.NewReplacer(problem.Registry, registry, problem.Release, s.HelmRelease()+" --namespace "+s.Namespace).Replace(command)
+}
+
+// HelmRelease returns the name of the release that manages Herald, or an empty text.
+func (s *Snapshot) HelmRelease() string {
+	if s.Deployment == nil {
+		return ""
+	}
+	return s.Deployment.Annotations[AnnotationRelease]
+}
+
+// NodeRegistry is the registry that make install runs on each node if the user names none.
+const NodeRegistry = "localhost:7485"
+
+// UsersRegistry returns the host and path from which nodes pull Herald. It is empty if the images are on the nodes.
+func (s *Snapshot) UsersRegistry() string {
+	if s.Deployment == nil {
+		return ""
+	}
+	for _, c := range s.Deployment.Spec.Template.Spec.Containers {
+		end := strings.LastIndex(c.Image, "/"+ownImage)
+		if end > 0 && c.Image[:end] != NodeRegistry && c.Image[:end] != "localhost" {
+			return c.Image[:end]
 		}
 	}
-	return problem.WithMakeInstall, names
+	return ""
 }
 
 // kindOfPool returns the kind of a pool. Without a name, it considers all pools that Services get without a request.

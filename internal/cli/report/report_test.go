@@ -348,7 +348,7 @@ func TestStatusReportsBFDSessionsThatAreDown(t *testing.T) {
 func TestOtherHeraldIsFoundByNamespace(t *testing.T) {
 	s := &Snapshot{Namespace: "herald-system"}
 	for namespace, want := range map[string]int{"herald-system": 0, "herald-lab": 1} {
-		s.Workloads = []Workload{{"Deployment", namespace, "herald-controller", []string{"localhost/herald-controller:dev"}, ""}}
+		s.Workloads = []Workload{{Kind: "Deployment", Namespace: namespace, Images: []string{"localhost/herald-controller:dev"}}}
 		got := otherLoadBalancers(s, nil)
 		if len(got) != want {
 			t.Errorf("in %s: %+v, want %d", namespace, got, want)

@@ -2,25 +2,24 @@ package report
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/leader"
 	"heraldlb.io/herald/internal/problem"
-	"heraldlb.io/herald/internal/service"
 )
 
-// This file contains the rules about Herald's installation and the cluster around it.
+// This file contains the rules about Herald's installation.
 
 // Controllers is the state of the controllers, one of which leads.
 type Controllers struct {
@@ -30,6 +29,8 @@ type Controllers struct {
 	Version   string    `json:"version,omitempty"`   // that the leader reports
 	Renewed   time.Time `json:"renewed"`             // when the leader last renewed its Lease
 	Observing bool      `json:"observing,omitempty"` // they run with --observe
+
+	manifestRevision int // that the leader reports
 }
 
 func controllers(s *Snapshot) Controllers {
@@ -41,7 +42,8 @@ func controllers(s *Snapshot) Controllers {
 		}
 	}
 	if l := s.Lease; l != nil && l.Spec.HolderIdentity != nil && l.Spec.RenewTime != nil {
-		c.Leader, c.Version = leader.ParseIdentity(*l.Spec.HolderIdentity)
+		holder := leader.ParseIdentity(*l.Spec.HolderIdentity)
+		c.Leader, c.Version, c.manifestRevision = holder.Host, holder.Version, holder.ManifestRevision
 		c.Renewed = l.Spec.RenewTime.Time
 		if written := renewalWritten(l); !written.IsZero() && written.Sub(c.Renewed).Abs() > maxLeaseAge {
 			c.Renewed = written // the leader's clock is wrong
@@ -210,6 +212,34 @@ func versionSkew(s *Snapshot, st *Status) (out []Finding) {
 	return out
 }
 
+// labelRevision is the label with the revision of a pod's manifest.
+const labelRevision = "heraldlb.io/manifest-revision"
+
+// outdatedPrograms finds pods that run an earlier build than their manifest belongs to. Standby controllers report nothing.
+func outdatedPrograms(s *Snapshot, st *Status) (out []Finding) {
+	speakers := map[string]*v1beta1.SpeakerStatus{}
+	for i := range s.Speakers {
+		speakers[s.Speakers[i].Name] = &s.Speakers[i].Status
+	}
+	for i := range s.Pods {
+		pod := &s.Pods[i]
+		var reported int
+		switch speaker := speakers[pod.Spec.NodeName]; {
+		case pod.Name == st.Controllers.Leader:
+			reported = st.Controllers.manifestRevision
+		case speaker != nil && runs(pod, "speaker"): // otherwise, the report may be that of an earlier pod
+			reported = int(speaker.ManifestRevision)
+		default:
+			continue
+		}
+		if needed, err := strconv.Atoi(pod.Labels[labelRevision]); err == nil && reported < needed {
+			message := "the program in its image " + pod.Spec.Containers[0].Image + " is older than its manifest"
+			out = append(out, found(problem.OutdatedProgram, object{"Pod", pod.Namespace, pod.Name}, message))
+		}
+	}
+	return out
+}
+
 const observingControllers = "the controllers run with --observe: they assign no addresses"
 
 func observingPrograms(s *Snapshot, st *Status) (out []Finding) {
@@ -228,102 +258,4 @@ func observingPrograms(s *Snapshot, st *Status) (out []Finding) {
 		out = append(out, found(problem.Observing, s.daemonSet(), message).alone())
 	}
 	return out
-}
-
-// loadBalancerImages are parts of the image names of other load balancers.
-var loadBalancerImages = map[string]string{
-	"metallb/controller": "MetalLB", "kube-vip/kube-vip-cloud-provider": "kube-vip", "purelb/allocator": "PureLB",
-	"kubesphere/openelb": "OpenELB", "rancher/klipper-lb": "ServiceLB", "loxilb/kube-loxilb": "loxilb",
-	"cloud-controller-manager": "a cloud controller manager", ownImage: "another Herald",
-}
-
-// ownImage is part of the name of the controller's image. In another namespace, it belongs to another Herald.
-const ownImage = "herald-controller"
-
-// otherLoadBalancers finds programs that also assign addresses to Services without a class.
-func otherLoadBalancers(s *Snapshot, _ *Status) (out []Finding) {
-	if s.Class != "" || s.Observes() {
-		return nil // Herald does not serve Services without a class
-	}
-	for _, w := range s.Workloads {
-		if w.Class != "" && w.Class != service.Class {
-			continue
-		}
-		for _, part := range slices.Sorted(maps.Keys(loadBalancerImages)) {
-			if w.Namespace == s.Namespace && part == ownImage {
-				continue
-			}
-			if slices.ContainsFunc(w.Images, func(image string) bool { return strings.Contains(image, part) }) {
-				const runs = " runs in this cluster and may also serve Services without a loadBalancerClass"
-				f := found(problem.OtherLoadBalancer, object{w.Kind, w.Namespace, w.Name}, loadBalancerImages[part]+runs)
-				f.cause.subject = part
-				out = append(out, f)
-			}
-		}
-	}
-	for i := range s.Services {
-		svc := &s.Services[i]
-		ofAnother := len(service.AddressesOf(svc).Assigned()) == 0 && len(svc.Status.LoadBalancer.Ingress) > 0
-		if svc.Spec.LoadBalancerClass == nil && service.OfClass(svc, "") && ofAnother {
-			ingress := svc.Status.LoadBalancer.Ingress[0]
-			message := cmp.Or(kube.IngressManager(svc), "another client") + " assigned " + ingress.IP + ingress.Hostname
-			out = append(out, found(problem.AddressOfAnother, serviceObject(svc), message))
-		}
-	}
-	return out
-}
-
-// assigningPlugins finds network plugins and distributions that assign addresses to Services without a class unless a setting prevents it.
-// docs/migration.md lists them.
-func assigningPlugins(s *Snapshot, _ *Status) (out []Finding) {
-	if s.Class != "" || s.Observes() {
-		return nil
-	}
-	add := func(kind, name, who, remedy string) {
-		f := found(problem.OtherLoadBalancer, object{kind: kind, name: name},
-			who+" to Services without a loadBalancerClass, and replaces those of Herald")
-		f.Remedy, f.cause.subject = remedy, who
-		out = append(out, f)
-	}
-	var cilium, calico string // their settings
-	for _, o := range s.Assigners {
-		switch o.GetKind() {
-		case "ConfigMap":
-			cilium, _, _ = unstructured.NestedString(o.Object, "data", "default-lb-service-ipam")
-		case "KubeControllersConfiguration":
-			calico, _, _ = unstructured.NestedString(o.Object, "spec", "controllers", "loadBalancer", "assignIPs")
-		}
-	}
-	for _, o := range s.Assigners {
-		switch o.GetKind() {
-		case "CiliumLoadBalancerIPPool":
-			if disabled, _, _ := unstructured.NestedBool(o.Object, "spec", "disabled"); !disabled && (cilium == "" || cilium == "lbipam") {
-				add(o.GetKind(), o.GetName(), "Cilium assigns addresses of this pool",
-					"set defaultLBServiceIPAM of Cilium's chart to none, and restart the Deployment cilium-operator")
-			}
-		case "IPPool":
-			if uses, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "allowedUses"); slices.Contains(uses, "LoadBalancer") && calico != "RequestedServicesOnly" {
-				add(o.GetKind(), o.GetName(), "Calico assigns addresses of this pool",
-					`kubectl patch kubecontrollersconfiguration default --type merge -p '{"spec":{"controllers":{"loadBalancer":{"assignIPs":"RequestedServicesOnly"}}}}'`)
-			}
-		}
-	}
-	for _, n := range s.Nodes {
-		if runs, _ := service.RunsServiceLB(&n); runs {
-			add(KindNode, n.Name, "k3s runs ServiceLB, which assigns nodes' addresses",
-				"start each server of k3s with --disable=servicelb")
-		}
-	}
-	return out
-}
-
-// excludedNodes checks the label that excludes nodes from external load balancers.
-func excludedNodes(s *Snapshot, _ *Status) []Finding {
-	const label = corev1.LabelNodeExcludeBalancers
-	eligible := func(n corev1.Node) bool { _, excluded := n.Labels[label]; return !excluded }
-	if len(s.Nodes) == 0 || slices.ContainsFunc(s.Nodes, eligible) {
-		return nil
-	}
-	p := problem.EveryNodeExcluded
-	return []Finding{found(p, object{kind: KindNode, name: s.Nodes[0].Name}, p.Meaning)}
 }

@@ -69,6 +69,7 @@ type Workload struct {
 	Kind, Namespace, Name string
 	Images                []string
 	Class                 string // its flag --lb-class, which Herald and MetalLB have
+	Controllers           string // its flag --controllers, which cloud controller managers have
 }
 
 func (s *Snapshot) cluster() controller.Cluster {
