@@ -13,6 +13,7 @@ release: ## build a release into dist/VERSION/; set VERSION=v1.2.3 and REGISTRY=
 	@$(GO) run ./internal/tools/oci/mkrelease $(RELEASE) -arch $(ARCHS) -downloads "$(DOWNLOADS)" -platforms "$(PLATFORMS)" -out dist/$(VERSION) $(RELEASE_FLAGS)
 
 .PHONY: publish
+publish: CHECK_FLAGS = -chart
 publish: check-registry ## build the release of the tag that is checked out, and push its images and chart to REGISTRY
 	@git tag --points-at HEAD | grep -qxF "$(VERSION)" || { echo "this commit does not have the tag $(VERSION): check out the tag of a release"; exit 1; }
 	@$(MAKE) --no-print-directory release RELEASE_FLAGS="-publish $(PUSH)"

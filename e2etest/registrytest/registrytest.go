@@ -9,11 +9,14 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/registry"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
 )
 
 // The only login that a Registry accepts.
@@ -25,10 +28,12 @@ type Registry struct {
 	server *http.Server
 }
 
+func newStore() http.Handler { return registry.New(registry.Logger(log.New(io.Discard, "", 0))) }
+
 // Start starts a Registry. If it is public, anybody can pull from it.
 func Start(t testing.TB, public bool) *Registry {
 	t.Helper()
-	store := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
+	store := newStore()
 	guarded := func(w http.ResponseWriter, r *http.Request) {
 		user, password, _ := r.BasicAuth()
 		pulls := r.URL.Path != "/v2/" && (r.Method == http.MethodGet || r.Method == http.MethodHead)
@@ -64,4 +69,33 @@ func (r *Registry) LogIn(t testing.TB, password string) string {
 		t.Fatal(err)
 	}
 	return dir
+}
+
+// ReplaceAllWithDockerHub sends the requests of this process for any registry to one in memory, until the test ends. Like
+// Docker Hub, it allows only repositories with names of the form ACCOUNT/NAME.
+func ReplaceAllWithDockerHub(t testing.TB) {
+	t.Setenv("REGISTRY_USER", User)
+	before := remote.DefaultTransport
+	t.Cleanup(func() { remote.DefaultTransport = before })
+	remote.DefaultTransport = dockerHub{newStore()}
+}
+
+type dockerHub struct{ store http.Handler }
+
+var flatName = regexp.MustCompile(`^/v2/($|[^/]+/[^/]+/(blobs|manifests)/)`)
+
+func (h dockerHub) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer := httptest.NewRecorder()
+	if flatName.MatchString(r.URL.Path) {
+		served := r.Clone(r.Context())
+		if served.Body == nil {
+			served.Body = http.NoBody
+		}
+		h.store.ServeHTTP(answer, served)
+	} else {
+		answer.WriteHeader(http.StatusUnauthorized)
+	}
+	result := answer.Result()
+	result.Request = r
+	return result, nil
 }

@@ -48,6 +48,10 @@ func Open(ctx context.Context, path string, plainHTTP bool) (*Registry, error) {
 		return nil, fmt.Errorf("REGISTRY=%s is not the name of a registry: "+
 			"write its host and a path in lower case, as in REGISTRY=registry.example.com/herald", path)
 	}
+	if isDockerHub(path) && strings.Count(path, "/") != 1 {
+		return nil, fmt.Errorf("REGISTRY=%s cannot be used, because Docker Hub has no paths below an account: "+
+			"write REGISTRY=docker.io/USER", path)
+	}
 	r.host = repository.Registry
 	if user := os.Getenv(envUser); user != "" {
 		r.auth = &authn.Basic{Username: user, Password: os.Getenv(envPassword)}
@@ -57,6 +61,19 @@ func Open(ctx context.Context, path string, plainHTTP bool) (*Registry, error) {
 		return nil, fmt.Errorf("read your login for %s: %w; %s", r.host, err, r.howToLogIn())
 	}
 	return r, nil
+}
+
+func isDockerHub(path string) bool {
+	host, _, _ := strings.Cut(path, "/")
+	return host == "docker.io" || strings.HasSuffix(host, ".docker.io")
+}
+
+// ChartRepository returns the name of Herald's chart in a registry, without a tag.
+func ChartRepository(path string) string {
+	if isDockerHub(path) {
+		return path + "/herald"
+	}
+	return path + "/charts/herald"
 }
 
 // Host returns the host of the registry, with its port.
@@ -90,9 +107,17 @@ func (r *Registry) Check(ctx context.Context, repository string) error {
 	case <-time.After(answerTimeout):
 		err = fmt.Errorf("%w after %v", os.ErrDeadlineExceeded, answerTimeout)
 	case <-ctx.Done():
-		return ctx.Err()
+		err = ctx.Err()
 	}
-	return r.clarify(repository, err)
+	return r.clarify(ctx, repository, err)
+}
+
+// LacksTLS reports whether the registry answers only by plain HTTP.
+func (r *Registry) LacksTLS(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	answer, err := transport.Ping(ctx, r.host, remote.DefaultTransport)
+	return err == nil && answer.Insecure
 }
 
 // Push stores an artifact with a tag, and returns its reference with the digest.
@@ -106,7 +131,7 @@ func (r *Registry) Push(ctx context.Context, ref string, a oci.Artifact) (pinned
 		return "", err
 	}
 	if err := remote.Push(tag, a, remote.WithContext(ctx), remote.WithAuth(r.auth)); err != nil {
-		return "", r.clarify(ref, err)
+		return "", r.clarify(ctx, ref, err)
 	}
 	return ref + "@" + digest.String(), nil
 }
@@ -127,7 +152,7 @@ func (r *Registry) Unclaimed(ctx context.Context, ref string, a oci.Artifact) er
 	case errors.As(err, &refusal) && refusal.StatusCode < http.StatusInternalServerError:
 		return nil // for a repository that does not exist yet, some registries answer 401 or 403 instead of 404
 	case err != nil:
-		return r.clarify(ref, err)
+		return r.clarify(ctx, ref, err)
 	case there.Digest != digest:
 		return fmt.Errorf("%s is published already, with other content: release another version", ref)
 	}
@@ -135,7 +160,7 @@ func (r *Registry) Unclaimed(ctx context.Context, ref string, a oci.Artifact) er
 }
 
 // clarify adds the meaning and a solution to an error of a push. It returns nil for nil.
-func (r *Registry) clarify(ref string, err error) error {
+func (r *Registry) clarify(ctx context.Context, ref string, err error) error {
 	var (
 		refusal     *transport.Error
 		certificate *tls.CertificateVerificationError
@@ -150,6 +175,8 @@ func (r *Registry) clarify(ref string, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case errors.As(err, &certificate):
 		why = "has a certificate that this machine does not trust: add its authority to those of the system"
 	case denied && r.auth == authn.Anonymous:

@@ -1,11 +1,14 @@
 package registry
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/google/go-containerregistry/pkg/v1/empty"
 
 	"heraldlb.io/herald/e2etest/registrytest"
 )
@@ -61,11 +64,29 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
+func TestInterruptIsNoFaultOfTheRegistry(t *testing.T) {
+	t.Setenv(envUser, "nobody")
+	ctx, cancel := context.WithCancel(t.Context())
+	slow := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		cancel()
+		<-r.Context().Done()
+	}))
+	defer slow.Close()
+	host := slow.Listener.Addr().String()
+	r, err := Open(ctx, host, false)
+	if err == nil {
+		_, err = r.Push(ctx, host+"/herald:1", empty.Image)
+	}
+	if err != context.Canceled {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 func TestRegistryNeedsAHost(t *testing.T) {
 	t.Setenv(envUser, "nobody") // so that no helper for credentials runs
 	for path, valid := range map[string]bool{
 		"registry.example.com/herald": true, "registry.example.com:5000": true, "localhost:5000/a/b": true, "docker.io/alice": true,
-		"": false, "localhost": false, "alice": false, "alice/herald": false,
+		"": false, "localhost": false, "alice": false, "alice/herald": false, "docker.io": false, "docker.io/alice/herald": false,
 		"https://registry.example.com/herald": false, "registry.example.com/herald/": false, "registry.example.com/Alice": false,
 	} {
 		if _, err := Open(t.Context(), path, false); (err == nil) != valid {

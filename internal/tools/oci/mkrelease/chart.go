@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"heraldlb.io/herald/internal/tools/oci"
+	"heraldlb.io/herald/internal/tools/registry"
 )
 
 // chartDir is the chart's directory in the module.
@@ -39,7 +40,7 @@ func writeChart(o options) (tagged, error) {
 		return tagged{}, fmt.Errorf("read %s: %w", chartMetadata, err)
 	}
 	artifact, err := oci.Chart(metadata, packed)
-	return tagged{o.release.Registry + "/charts/herald:" + chartVersion(o), artifact}, err
+	return tagged{registry.ChartRepository(o.release.Registry) + ":" + chartVersion(o), artifact}, err
 }
 
 // chartVersion returns the release's version in the format of charts.

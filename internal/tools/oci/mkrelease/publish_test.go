@@ -60,3 +60,20 @@ func TestPublishedVersionIsCompleteAndNeverChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestPublishUsesNamesThatDockerHubAllows(t *testing.T) {
+	module(t)
+	registrytest.ReplaceAllWithDockerHub(t)
+	o := release()
+	o.release.Registry, o.publish, o.targets = "docker.io/alice", true, nil
+	if err := run(t.Context(), o); err != nil {
+		t.Fatal(err)
+	}
+	chart, err := name.NewTag("docker.io/alice/herald:" + chartVersion(o))
+	if err == nil {
+		_, err = remote.Get(chart)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}

@@ -15,14 +15,15 @@ import (
 func main() {
 	path := flag.String("registry", "", "host and path of the images' names")
 	plainHTTP := flag.Bool("plain-http", false, "allow HTTP without TLS")
+	chart := flag.Bool("chart", false, "also check the name of the chart")
 	flag.Parse()
-	if err := check(context.Background(), *path, *plainHTTP); err != nil {
+	if err := check(context.Background(), *path, *plainHTTP, *chart); err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
 		os.Exit(1)
 	}
 }
 
-func check(ctx context.Context, path string, plainHTTP bool) error {
+func check(ctx context.Context, path string, plainHTTP, chart bool) error {
 	r, err := registry.Open(ctx, path, plainHTTP)
 	if err != nil {
 		return err
@@ -31,6 +32,9 @@ func check(ctx context.Context, path string, plainHTTP bool) error {
 		if err := r.Check(ctx, p.Repository(path)); err != nil {
 			return err
 		}
+	}
+	if chart {
+		return r.Check(ctx, registry.ChartRepository(path))
 	}
 	return nil
 }
