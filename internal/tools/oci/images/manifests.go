@@ -43,3 +43,13 @@ func WriteManifests(dir string, f Form) error {
 	}
 	return nil
 }
+
+// WriteValues writes the values with which the chart of the checkout uses other images. They take precedence over all
+// other values for images, which a Helm release may have from its installation.
+func WriteValues(file string, ref func(Program) string) error {
+	var values []byte
+	for _, p := range Herald {
+		values = fmt.Appendf(values, "%s:\n  image: %q\n", p.Name, ref(p))
+	}
+	return os.WriteFile(file, values, 0o644)
+}

@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -105,7 +106,10 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	if err := images.WriteManifests(o.offline, form); err != nil {
 		return err
 	}
+	if err := images.WriteValues(filepath.Join(o.offline, "values.yaml"), form.Ref); err != nil {
+		return err
+	}
 	_, err = fmt.Fprintf(out, "\nTo install or upgrade Herald, load %s/*.tar into every node, and run:\n"+
-		"  kubectl apply --server-side -f %[1]s/herald.yaml\n", o.offline)
+		"  kubectl apply --server-side -f %[1]s/herald.yaml\nWith Helm, add --values %[1]s/values.yaml instead.\n", o.offline)
 	return err
 }
