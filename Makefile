@@ -12,11 +12,10 @@ ARCHS ?= amd64,arm64
 TAG ?= dev
 HOSTARCH := $(shell $(GO) env GOARCH)
 
-# Uncommitted changes are part of the version, so that builds with other changes have other tags.
-CHANGES := $(shell git diff HEAD 2>/dev/null | git hash-object --stdin 2>/dev/null | cut -c 1-7)
-VERSION := $(shell git describe --tags --always --dirty=-dirty.$(CHANGES) 2>/dev/null || echo devel)
-COMMIT := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
-CREATED := $(shell git show -s --format=%ct HEAD 2>/dev/null || echo 0)
+BUILD := $(shell bash .ci/version)
+VERSION := $(word 1,$(BUILD))
+COMMIT := $(word 2,$(BUILD))
+CREATED := $(word 3,$(BUILD))
 LDFLAGS := -s -w -X heraldlb.io/herald/internal/cmdline.version=$(VERSION) -X heraldlb.io/herald/internal/cmdline.commit=$(COMMIT)
 
 # The race detector needs cgo and a C compiler.
@@ -68,18 +67,32 @@ help: ## list the targets
 # docs/install.md describes the variables. Only the command line sets those with common names, not the environment.
 given = $(if $(filter command line,$(origin $(1))),$($(1)))
 
-.PHONY: install
-install: LDFLAGS += -X heraldlb.io/herald/internal/cmdline.registry=$(REGISTRY)
-install: check-registry heraldctl ## build Herald, push it to REGISTRY=host/path, and install or upgrade it in the kubeconfig's cluster
+# This is empty if the images go to the nodes.
+USERS_REGISTRY = $(filter-out localhost none,$(REGISTRY))
+INSTALLER = dist/tools/installer -context "$(call given,CONTEXT)"
+DELIVERY = $(RELEASE) $(PUSH) -pull-secret "$(PULL_SECRET)" -arch "$(call given,ARCHS)" -registry-image "$(call given,REGISTRY_IMAGE)"
+
+.PHONY: install push uninstall installer
+install push: LDFLAGS += -X heraldlb.io/herald/internal/cmdline.registry=$(USERS_REGISTRY)
+install push: $(if $(USERS_REGISTRY),check-registry) heraldctl installer
+
+install: ## build Herald, and install or upgrade it in the kubeconfig's cluster
+	@$(INSTALLER) $(DELIVERY) -manifest "$(call given,MANIFEST)" -force=$(call enabled,$(call given,FORCE)) install
+
+push: ## only build and deliver the images, and write dist/values.yaml for Helm
+	@$(INSTALLER) $(DELIVERY) push
+
+uninstall: installer ## remove Herald and its configuration from the kubeconfig's cluster, after asking
+	@$(INSTALLER) -yes=$(call enabled,$(call given,YES)) uninstall
+
+installer:
 	@$(COMPILE) -o dist/tools/ ./internal/tools/installer
-	@dist/tools/installer $(RELEASE) $(PUSH) -pull-secret "$(PULL_SECRET)" -manifest "$(call given,MANIFEST)" \
-		-context "$(call given,CONTEXT)" -arch "$(call given,ARCHS)" -force=$(call enabled,$(call given,FORCE))
 
 .PHONY: check-registry
 check-registry:
-	@[ "$(REGISTRY)" != localhost ] || { echo "error: name a registry, as in REGISTRY=registry.example.com/herald. Without one, see make images"; exit 1; }
+	@[ -n "$(USERS_REGISTRY)" ] || { echo "error: name a registry, as in REGISTRY=registry.example.com/herald or REGISTRY=docker.io/USER"; exit 1; }
 	@$(COMPILE) -o dist/tools/check-registry ./internal/tools/registry/check
-	@dist/tools/check-registry -registry "$(REGISTRY)" $(PUSH)
+	@dist/tools/check-registry -registry "$(REGISTRY)" $(PUSH) $(CHECK_FLAGS)
 
 .PHONY: heraldctl
 heraldctl: ## build bin/heraldctl, also on macOS
@@ -101,7 +114,7 @@ lab: ## build bin/lab, which runs a cluster on this machine
 MKIMAGES = $(GO) run ./internal/tools/oci/mkimages $(RELEASE) -tag $(TAG) -out dist/images
 
 .PHONY: images
-images: ## build images for clusters without a registry, with their manifests, into dist/offline/
+images: ## build images that you load into the nodes yourself, with their manifests, into dist/offline/
 	@$(MKIMAGES) -arch $(ARCHS) -offline dist/offline
 
 .PHONY: images-host

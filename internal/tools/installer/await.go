@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/tools/compile"
 )
@@ -34,7 +36,7 @@ type progress struct {
 }
 
 // await calls look until it is finished, and shows the progress. It gives up if nothing progresses, and soon if there
-// are failures. Errors of look count as waits, because the API server may be away for a moment.
+// are failures. Errors of look count as waits, because the API server may be away for a moment. A missing permission does not.
 func await(ctx context.Context, what string, out io.Writer, look func() (progress, error)) error {
 	show := compile.Print(out)
 	var (
@@ -46,6 +48,9 @@ func await(ctx context.Context, what string, out io.Writer, look func() (progres
 	)
 	for {
 		p, err := look()
+		if apierrors.IsForbidden(err) {
+			return err
+		}
 		if err != nil {
 			p = progress{done: done, waits: []string{err.Error()}}
 		}

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"os"
 	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -16,6 +19,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
+	"heraldlb.io/herald/internal/cli"
+	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/kube"
 )
 
@@ -23,11 +28,52 @@ import (
 // set, and neither reports conflicts with the other.
 const fieldManager = "kubectl"
 
+// The label of objects that this program has created.
+const labelManagedBy, managedByInstaller = "app.kubernetes.io/managed-by", "herald-install"
+
+func isInstallers(o metav1.Object) bool { return o.GetLabels()[labelManagedBy] == managedByInstaller }
+
 // cluster is the API server.
 type cluster struct {
-	server     string // its URL
+	config     *rest.Config
 	core, apps rest.Interface
 	anyKind    dynamic.Interface
+}
+
+// connect reads a cluster, and prints which one it is. An empty namespace is the one that has Herald, or the default.
+func connect(ctx context.Context, kubeContext, namespace string, out io.Writer) (*cluster, *report.Snapshot, error) {
+	s, config, err := cli.Inspect(ctx, kubeContext, cmp.Or(namespace, defaultNamespace), os.Stderr)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w\nmake uses the environment variable KUBECONFIG or ~/.kube/config, and CONTEXT=NAME", err)
+	}
+	fmt.Fprintf(out, "Context:   %s (%s, Kubernetes %s)\n", s.Cluster, config.Host, s.ServerVersion)
+	c, err := newCluster(config)
+	if err != nil || namespace != "" || s.Deployment != nil {
+		return c, s, err
+	}
+	if namespace, err = c.heraldsNamespace(ctx); namespace != "" {
+		s, _, err = cli.Inspect(ctx, s.Cluster, namespace, os.Stderr)
+	}
+	return c, s, err
+}
+
+// heraldsNamespace returns the namespace of the account that has the controller's permissions, or an empty text.
+func (c *cluster) heraldsNamespace(ctx context.Context) (string, error) {
+	request := c.core.Get().SetHeader("Accept", runtime.ContentTypeJSON)
+	text, err := request.AbsPath("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", controllerName).DoRaw(ctx)
+	var binding struct {
+		Subjects []corev1.ObjectReference `json:"subjects"`
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &binding)
+	}
+	if err != nil && !apierrors.IsNotFound(err) {
+		return "", fmt.Errorf("read ClusterRoleBinding %s: %w", controllerName, err)
+	}
+	if len(binding.Subjects) == 0 {
+		return "", nil
+	}
+	return binding.Subjects[0].Namespace, nil
 }
 
 func newCluster(config *rest.Config) (*cluster, error) {
@@ -35,12 +81,33 @@ func newCluster(config *rest.Config) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{server: config.Host, core: client.Core}
+	c := &cluster{config: config, core: client.Core}
 	if c.apps, err = kube.GroupClient(config, appsv1.SchemeGroupVersion, appsv1.AddToScheme); err != nil {
 		return nil, err
 	}
 	c.anyKind, err = dynamic.NewForConfig(config)
 	return c, err
+}
+
+// readIfExists reads an object, or leaves it empty.
+func readIfExists(ctx context.Context, group rest.Interface, namespace, resource, name string, into runtime.Object) error {
+	err := group.Get().NamespaceIfScoped(namespace, namespace != "").Resource(resource).Name(name).Do(ctx).Into(into)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("read %s/%s: %w", resource, name, err)
+	}
+	return nil
+}
+
+func (c *cluster) pods(ctx context.Context, namespace, selector string) ([]corev1.Pod, error) {
+	var list corev1.PodList
+	err := c.core.Get().Namespace(namespace).Resource("pods").Param("labelSelector", selector).Do(ctx).Into(&list)
+	return list.Items, err
+}
+
+func (c *cluster) nodes(ctx context.Context) ([]corev1.Node, error) {
+	var list corev1.NodeList
+	err := c.core.Get().Resource("nodes").Param("resourceVersion", "0").Do(ctx).Into(&list) // from the cache
+	return list.Items, err
 }
 
 // apply applies objects in their order, on the server's side. It replaces what others have written to the same fields.

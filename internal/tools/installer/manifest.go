@@ -49,19 +49,29 @@ func readManifest(path string) (*manifest, error) {
 	return parseManifest(path, text)
 }
 
-func parseManifest(path string, text []byte) (*manifest, error) {
-	m := &manifest{path: path, text: text}
+func parseObjects(text []byte) (all []*unstructured.Unstructured, err error) {
 	for documents := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(text), len(text)); ; {
 		var o *unstructured.Unstructured // stays nil for a document with only comments
-		err := documents.Decode(&o)
-		if errors.Is(err, io.EOF) {
-			break
+		switch err := documents.Decode(&o); {
+		case errors.Is(err, io.EOF):
+			return all, nil
+		case err != nil:
+			return nil, fmt.Errorf("after %d objects: %w", len(all), err)
+		case o != nil:
+			all = append(all, o)
 		}
-		if err == nil && o != nil {
-			err = m.add(o)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("manifest %s, after %d objects: %w", path, len(m.objects), err)
+	}
+}
+
+func parseManifest(path string, text []byte) (*manifest, error) {
+	objects, err := parseObjects(text)
+	if err != nil {
+		return nil, fmt.Errorf("manifest %s, %w", path, err)
+	}
+	m := &manifest{path: path, text: text}
+	for _, o := range objects {
+		if err := m.add(o); err != nil {
+			return nil, fmt.Errorf("manifest %s, %s %s: %w", path, o.GetKind(), o.GetName(), err)
 		}
 	}
 	if m.controller.Namespace == "" || m.speaker.Namespace != m.controller.Namespace {
@@ -91,7 +101,7 @@ func (m *manifest) namespace() string { return m.controller.Namespace }
 
 // final returns the manifest as it is applied: with the pushed images, the pull secret, and its own path.
 func (p *plan) final(refs references) (*manifest, error) {
-	text, err := images.Rename(p.manifest.text, func(program images.Program) string { return refs[program.Name] })
+	text, err := images.Rename(p.manifest.text, refs.of)
 	if err != nil {
 		return nil, err
 	}

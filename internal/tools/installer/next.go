@@ -1,20 +1,13 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/problem"
 )
-
-// poolFile is where the installer writes its suggestion of a first pool.
-const poolFile = "dist/pool.yaml"
 
 // dhcpSample is a pool with DHCP and its advertisement.
 const dhcpSample = "config/samples/dhcp.yaml"
@@ -40,23 +33,20 @@ func advise(s *report.Snapshot, kubeContext, file string, out io.Writer) error {
 		fmt.Fprintf(out, "\nNext, check your Services:\n  %s status\n", heraldctl)
 		return nil
 	}
-	ranges := suggestRanges(s)
+	taken, err := setAside(file, s, out)
+	if err != nil {
+		return err
+	}
+	ranges := suggestRanges(s, taken)
 	if len(ranges) == 0 {
 		fmt.Fprintln(out, "\nNext, create a pool (docs/first-service.md). The nodes' subnets are too small to suggest one: use BGP, or another network.")
 		return nil
 	}
-	text := poolText(s, ranges)
-	fmt.Fprintf(out, "\nNext, give it addresses. These are in the nodes' subnet:\n\n%s\n", indent(text))
-	switch existing, err := os.ReadFile(file); {
-	case errors.Is(err, fs.ErrNotExist):
-		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
-			return err
-		}
-	case err != nil:
+	text, err := writePool(file, s, poolText(s, ranges))
+	if err != nil {
 		return err
-	case string(existing) != text: // the user may have edited it
-		fmt.Fprintf(out, "warning: %s exists with other content, and was not replaced\n", file)
 	}
+	fmt.Fprintf(out, "\nNext, give it addresses. %s has these:\n\n%s\n", file, indent(text))
 	fmt.Fprintf(out, "Herald cannot know whether they are free. Edit %s if other hosts use them or a DHCP server assigns them, then run:\n"+
 		"  kubectl%s apply -f %[1]s\n", file, contextFlag)
 	if !s.FromConfigMap {
@@ -64,6 +54,26 @@ func advise(s *report.Snapshot, kubeContext, file string, out io.Writer) error {
 			"let your DHCP server choose them instead (docs/dhcp.md):\n  kubectl%s apply -f %s\n", contextFlag, dhcpSample)
 	}
 	return nil
+}
+
+// helmCommand returns the command that follows make push.
+func helmCommand(s *report.Snapshot, p *plan, kubeContext string) string {
+	helm := "helm install herald charts/herald --values " + valuesFile + " --namespace " + s.Namespace
+	switch {
+	case s.HelmRelease() != "":
+		helm = s.FillIn(problem.UpgradeClonedChart)
+	case p.upgrade:
+		helm += " --take-ownership --force-conflicts"
+	default:
+		helm += " --create-namespace"
+	}
+	if kubeContext != "" {
+		helm += " --kube-context " + kubeContext
+	}
+	if p.pullSecret != "" {
+		helm += " --set 'image.pullSecrets[0].name=" + p.pullSecret + "'"
+	}
+	return helm
 }
 
 // poolText returns the configuration that announces some ranges by ARP and NDP.

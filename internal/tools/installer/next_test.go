@@ -1,7 +1,6 @@
 package main
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,31 +33,58 @@ func TestSuggestedRangesAreInTheNodesSubnetAndHaveNoNode(t *testing.T) {
 		{"both families", "192.0.2.0/24 2001:db8::/64", "192.0.2.11 2001:db8::11", "192.0.2.240-192.0.2.249 2001:db8::1:0-2001:db8::1:9"},
 		{"rented servers", "192.0.2.7/32 2001:db8::/124", "192.0.2.7 2001:db8::1", ""},
 	} {
-		if got := strings.Join(suggestRanges(clusterIn(c.subnets, c.nodes)), " "); got != c.want {
+		if got := strings.Join(suggestRanges(clusterIn(c.subnets, c.nodes), nil), " "); got != c.want {
 			t.Errorf("%s: suggested %q, want %q", c.name, got, c.want)
 		}
 	}
 }
 
-func TestSuggestionIsValidAndReplacesNoEdit(t *testing.T) {
+func TestPoolFileBelongsToTheLastClusterAndLosesNoEdit(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dist", "pool.yaml")
-	suggest := func(nodes string) string {
-		if err := advise(clusterIn("", nodes), "", file, io.Discard); err != nil {
-			t.Fatal(err)
-		}
+	read := func(file string) string {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return string(text)
 	}
-	first := suggest("192.0.2.11 2001:db8::11")
-	if problems := report.Validate(map[string]string{file: first}); len(problems) > 0 {
-		t.Errorf("%s\nhas the problems %v", first, problems)
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if second := suggest("198.51.100.11"); second != first {
-		t.Errorf("the file was replaced with\n%s", second)
+	suggests := func(nodes, want string) {
+		t.Helper()
+		var out strings.Builder
+		if err := advise(clusterIn("", nodes), "", file, &out); err != nil {
+			t.Fatal(err)
+		}
+		text := read(file)
+		if !strings.Contains(text, want) || !strings.Contains(out.String(), indent(text)) {
+			t.Errorf("for %s, want %s in the file and in the output:\n%s\n%s", nodes, want, text, out.String())
+		}
+		if problems := report.Validate(map[string]string{file: text}); len(problems) > 0 {
+			t.Errorf("%s\nhas the problems %v", text, problems)
+		}
 	}
+	suggests("192.0.2.11 2001:db8::11", "192.0.2.240-192.0.2.249")
+	edited := strings.Replace(read(file), ".240-", ".215-", 1)
+	write(edited)
+	suggests("192.0.2.10 192.0.2.11", edited) // a node has joined
+
+	suggests("198.51.100.11", "198.51.100.240-")
+	suggests("192.0.2.21", "192.0.2.200-192.0.2.209") // a second cluster on the first network
+	if kept := read(file + ".1"); kept != edited {
+		t.Errorf("the edited file has become\n%s", kept)
+	}
+
+	_, unnamed, _ := strings.Cut(edited, "\n") // as earlier builds wrote it
+	write(unnamed)
+	suggests("192.0.2.11", unnamed)
+	suggests("203.0.113.11", "203.0.113.240-")
+
+	write(poolText(&report.Snapshot{FromConfigMap: true, Deployment: &appsv1.Deployment{}}, []string{"203.0.113.240/30"}))
+	suggests("203.0.113.11", "\n  - 203.0.113.240-")
 }
 
 func TestDHCPIsOfferedWhereItWorks(t *testing.T) {

@@ -22,6 +22,9 @@ import (
 type plan struct {
 	manifest       *manifest
 	upgrade        bool
+	forHelm        bool // the manifest only describes the pods, and is not applied
+	form           images.Form
+	registryInUse  bool          // nodes have pulled the installed Herald from this registry of the user
 	nodes          []corev1.Node // on which Herald's pods may run
 	architectures  []string
 	pullSecret     string
@@ -42,7 +45,7 @@ func newPlan(o options, s *report.Snapshot) (*plan, error) {
 		return nil, err
 	}
 	p.pullSecret = pullSecretName(o, s, p.manifest)
-	if err := p.selectNodes(s.Nodes, images.ParseArchitectures(o.architectures)); err != nil {
+	if err := p.planImages(o, s); err != nil {
 		return nil, err
 	}
 	for _, u := range s.Unread {
@@ -60,22 +63,78 @@ func newPlan(o options, s *report.Snapshot) (*plan, error) {
 		return nil, errors.New(old[0])
 	}
 	p.warnings = findings(&next, problem.CheckOthers)
+	// Whether a cloud has load balancers is unknown until a Service has an address from it.
+	next.Workloads = slices.DeleteFunc(slices.Clone(s.Workloads), report.Workload.IsCloudController)
+	competitors := findings(&next, problem.CheckOthers)
 	servesAlready := p.upgrade && s.Class == "" && !s.Observes()
-	if p.warnings != nil && !servesAlready && !o.force {
+	if competitors != nil && !servesAlready && !o.force {
 		return nil, fmt.Errorf("another load balancer would compete with Herald:\n  %s\n"+
 			"To migrate, begin with MANIFEST=manifests/herald-observe.yaml (docs/migration.md). To install anyway, add FORCE=1",
-			strings.Join(p.warnings, "\n  "))
+			strings.Join(competitors, "\n  "))
 	}
 	return p, nil
 }
+
+// newHelmPlan decides how to deliver images to the installed pods, or else to those of the default installation.
+func newHelmPlan(o options, s *report.Snapshot) (*plan, error) {
+	m, err := readManifest(defaultManifest)
+	if err != nil {
+		return nil, err
+	}
+	m.namespaces = nil
+	p := &plan{manifest: m, forHelm: true, upgrade: s.Deployment != nil && s.DaemonSet != nil}
+	if p.upgrade {
+		m.controller, m.speaker = *s.Deployment, *s.DaemonSet
+	}
+	if o.pullSecret != "none" {
+		p.pullSecret = o.pullSecret
+	}
+	return p, p.planImages(o, s)
+}
+
+// hasNamespace reports whether Herald's namespace exists when the images are tried. Helm creates it later.
+func (p *plan) hasNamespace() bool { return p.upgrade || !p.forHelm }
+
+// planImages decides which images to build, and where to push them.
+func (p *plan) planImages(o options, s *report.Snapshot) error {
+	if err := p.selectNodes(s.Nodes, images.ParseArchitectures(o.architectures)); err != nil {
+		return err
+	}
+	p.form = images.Form{Registry: report.NodeRegistry, Tag: o.release.Version, Gzip: true}
+	switch installed := s.UsersRegistry(); o.release.Registry {
+	case "none":
+	case "", images.Checkout.Registry: // the user has named none
+		if installed != "" {
+			return fmt.Errorf("nodes pull Herald from a registry: add REGISTRY=%s to keep it, "+
+				"or REGISTRY=none to run one on each node instead", installed)
+		}
+	default:
+		p.form.Registry, p.registryInUse = o.release.Registry, o.release.Registry == installed
+		return nil
+	}
+	if o.pullSecret != "" && o.pullSecret != "none" {
+		return errors.New("PULL_SECRET is for a registry of your own: add REGISTRY=HOST/PATH, or omit it")
+	}
+	// A node that is down now would return to a new pod without its image.
+	down := slices.IndexFunc(p.nodes, func(n corev1.Node) bool { return !nodeReady(n) })
+	thisBuild := p.form.Ref(images.Program{Name: "controller"}) + "@"
+	if down >= 0 && p.upgrade && !strings.HasPrefix(s.Deployment.Spec.Template.Spec.Containers[0].Image, thisBuild) {
+		return fmt.Errorf("node %s is not ready, so it cannot get the new images: start the node, or delete it", p.nodes[down].Name)
+	}
+	return nil
+}
+
+// toNodes reports whether the images go to a registry on each node.
+func (p *plan) toNodes() bool { return p.form.Registry == report.NodeRegistry }
 
 // manifestPath returns the manifest to apply. An upgrade must not replace settings without being asked.
 func manifestPath(o options, s *report.Snapshot) (string, error) {
 	if s.Deployment == nil {
 		return cmp.Or(o.manifest, defaultManifest), nil
 	}
-	if release := s.Deployment.Annotations[report.AnnotationRelease]; release != "" {
-		return "", fmt.Errorf("the Helm release %s/%s manages Herald: upgrade it with helm (docs/upgrade.md)", s.Namespace, release)
+	if release := s.HelmRelease(); release != "" {
+		return "", fmt.Errorf("the Helm release %s/%s manages Herald: run %s, and then the command that it prints",
+			s.Namespace, release, s.FillIn("make push"+problem.Registry))
 	}
 	path := cmp.Or(o.manifest, s.Deployment.Annotations[report.AnnotationManifest])
 	if path == "" {
@@ -124,7 +183,7 @@ func (p *plan) selectNodes(all []corev1.Node, asked []string) error {
 			p.architectures = append(p.architectures, arch)
 		}
 	}
-	if !slices.ContainsFunc(p.nodes, nodeReady) {
+	if len(p.readyNodes()) == 0 {
 		return errors.New("none of the nodes that the manifest selects is ready: see kubectl get nodes. Herald needs Linux and a network plugin")
 	}
 	slices.Sort(p.architectures)
@@ -134,6 +193,10 @@ func (p *plan) selectNodes(all []corev1.Node, asked []string) error {
 func selects(pod corev1.PodSpec, n *corev1.Node) bool {
 	matches, _ := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: pod}).Match(n) // the API server reports invalid terms
 	return matches
+}
+
+func (p *plan) readyNodes() []corev1.Node {
+	return slices.DeleteFunc(slices.Clone(p.nodes), func(n corev1.Node) bool { return !nodeReady(n) })
 }
 
 func nodeReady(n corev1.Node) bool { return !clusterstate.NodeOf(&n).NotReady }
@@ -151,20 +214,18 @@ func findings(s *report.Snapshot, check problem.Check) (texts []string) {
 	return texts
 }
 
-func (p *plan) print(out io.Writer, version string) {
-	verb := "Install:"
-	if p.upgrade {
-		verb = "Upgrade:"
-	}
-	fmt.Fprintf(out, "%-10s Herald %s in namespace %s, with %s\n", verb, version, p.manifest.namespace(), p.manifest.path)
+func (p *plan) print(out io.Writer) {
 	fmt.Fprintf(out, "Nodes:     %d\n", len(p.nodes))
 	for _, n := range p.nodes {
-		if !nodeReady(n) {
+		switch {
+		case nodeReady(n):
+		case p.toNodes():
+			fmt.Fprintf(out, "warning: node %s is not ready, and gets no images: repeat this command when it is back\n", n.Name)
+		default:
 			fmt.Fprintf(out, "warning: node %s is not ready\n", n.Name)
 		}
 	}
 	for _, w := range p.warnings {
 		fmt.Fprintln(out, "warning:", w)
 	}
-	fmt.Fprintln(out)
 }

@@ -13,6 +13,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cli/report"
+	"heraldlb.io/herald/internal/tools/oci/gobuild"
 )
 
 func node(name, system, arch string, addresses ...string) corev1.Node {
@@ -42,12 +43,31 @@ func TestPlan(t *testing.T) {
 	metalLB := func(s *report.Snapshot) {
 		s.Workloads = []report.Workload{{Kind: "Deployment", Name: "controller", Images: []string{"quay.io/metallb/controller:v0.16.1"}}}
 	}
+	image := func(ref string) change {
+		return func(s *report.Snapshot) {
+			installed(report.AnnotationManifest, defaultManifest)(s)
+			s.Deployment.Spec.Template.Spec.Containers[0].Image = ref
+		}
+	}
+	inRegistry, onNodes := image("r.example.com/me/herald-controller:v1@sha256:0"), image("localhost:7485/herald-controller:v1@sha256:0")
+	build := func(version, registry string) options {
+		return options{release: gobuild.Release{Version: version, Registry: registry}}
+	}
+	down := node("n2", "linux", "arm64")
+	down.Status.Conditions[0].Status = corev1.ConditionUnknown
+	cloud := func(s *report.Snapshot) {
+		s.Workloads = []report.Workload{{Kind: "Deployment", Name: "cloud", Images: []string{"acme-cloud-controller-manager:1"}}}
+	}
+	servedByCloud := func(s *report.Snapshot) {
+		s.Services = []corev1.Service{{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}}
+		s.Services[0].Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "203.0.113.1"}}
+	}
 	const observe, layer2 = "manifests/herald-observe.yaml", "manifests/herald-layer2.yaml"
 	for _, c := range []struct {
 		name    string
 		options options
 		cluster []change
-		want    string // part of the error, or of the manifest and the architectures
+		want    string // part of the error, or of the manifest, the architectures and the registry
 	}{
 		{"a new cluster", options{}, nil, defaultManifest + " for arm64"},
 		{"nodes of two architectures", options{}, []change{add(node("n2", "linux", "amd64"))}, " for amd64,arm64"},
@@ -67,6 +87,17 @@ func TestPlan(t *testing.T) {
 			[]change{metalLB, installed(report.AnnotationManifest, observe, "--observe")}, "would compete"},
 		{"an upgrade beside it changes nothing for the worse", options{}, []change{metalLB, installed(report.AnnotationManifest, layer2)}, layer2 + " for"},
 
+		{"a cloud may have no load balancers", options{}, []change{cloud}, defaultManifest + " for"},
+		{"but this one has", options{}, []change{cloud, servedByCloud}, "would compete"},
+
+		{"no registry", build("v1", "localhost"), nil, " to localhost:7485"},
+		{"the user has forgotten the registry", build("v2", "localhost"), []change{inRegistry}, "add REGISTRY=r.example.com/me to keep it"},
+		{"or no longer wants it", build("v2", "none"), []change{inRegistry}, " to localhost:7485"},
+		{"images were loaded by hand", build("v2", "localhost"), []change{image("localhost/herald-controller:dev")}, " to localhost:7485"},
+		{"a node that is down would miss an upgrade", build("v2", "localhost"), []change{onNodes, add(down)}, "n2 is not ready"},
+		{"unless it can pull later", build("v2", "r.example.com/me"), []change{onNodes, add(down)}, " to r.example.com/me"},
+		{"it does not keep the installed build from a new node", build("v1", "localhost"), []change{onNodes, add(down)}, " to localhost:7485"},
+
 		{"Helm has installed Herald", options{manifest: layer2}, []change{installed("meta.helm.sh/release-name", "lb")}, "Helm release herald-system/lb"},
 		{"kubectl has", options{}, []change{installed("other", "")}, "settings that it does not know"},
 		{"and the user names a manifest", options{manifest: layer2}, []change{installed("other", "")}, layer2 + " for"},
@@ -79,7 +110,7 @@ func TestPlan(t *testing.T) {
 		if p, err := newPlan(c.options, s); err != nil {
 			got = err.Error()
 		} else {
-			got = p.manifest.path + " for " + strings.Join(p.architectures, ",")
+			got = p.manifest.path + " for " + strings.Join(p.architectures, ",") + " to " + p.form.Registry
 		}
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
@@ -112,6 +143,7 @@ func TestWithAPullSecretSpeakersReadOnlyTheSecretsThatTheyNeed(t *testing.T) {
 		{pullSecret: "login"}: {"herald-gossip", "tor"},
 		{pullSecret: "login", manifest: "manifests/herald-layer2.yaml"}: {"herald-gossip"},
 	} {
+		o.release.Registry = "registry.example.com"
 		p, err := newPlan(o, s)
 		if err != nil {
 			t.Fatal(err)

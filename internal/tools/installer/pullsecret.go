@@ -7,28 +7,23 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"heraldlb.io/herald/internal/tools/registry"
 )
 
-// The label of a pull secret that this program has created.
-const labelManagedBy, managedByInstaller = "app.kubernetes.io/managed-by", "herald-install"
-
 // pullSecret returns the pull secret to apply, with the user's login. It is nil if the plan has none, or if the user
-// has created it.
+// has created it. With Helm, the user must: the chart would let speakers read the login.
 func pullSecret(ctx context.Context, c *cluster, p *plan, r *registry.Registry) (*unstructured.Unstructured, error) {
-	if p.pullSecret == "" {
+	if p.pullSecret == "" || p.forHelm {
 		return nil, nil
 	}
 	namespace := p.manifest.namespace()
 	var existing corev1.Secret
-	switch err := c.core.Get().Namespace(namespace).Resource("secrets").Name(p.pullSecret).Do(ctx).Into(&existing); {
-	case apierrors.IsNotFound(err):
-	case err != nil:
-		return nil, fmt.Errorf("read Secret %s/%s: %w", namespace, p.pullSecret, err)
-	case existing.Labels[labelManagedBy] != managedByInstaller:
+	if err := readIfExists(ctx, c.core, namespace, "secrets", p.pullSecret, &existing); err != nil {
+		return nil, err
+	}
+	if existing.Name != "" && !isInstallers(&existing) {
 		return nil, nil
 	}
 	user, password, err := r.Login(ctx)

@@ -14,17 +14,14 @@ import (
 const suggested = 10
 
 // suggestRanges returns a range for each IP family of the nodes, in the subnet that has most of them.
-func suggestRanges(s *report.Snapshot) (ranges []string) {
+func suggestRanges(s *report.Snapshot, taken []netipx.IPRange) (ranges []string) {
 	var ipv4, ipv6 []netip.Addr
-	for _, n := range s.Nodes {
-		for _, a := range n.Status.Addresses {
-			switch addr, err := netip.ParseAddr(a.Address); {
-			case err != nil || a.Type != corev1.NodeInternalIP:
-			case addr.Is4():
-				ipv4 = append(ipv4, addr)
-			default:
-				ipv6 = append(ipv6, addr)
-			}
+	for _, addr := range nodeAddresses(s) {
+		taken = append(taken, netipx.IPRangeFrom(addr, addr))
+		if addr.Is4() {
+			ipv4 = append(ipv4, addr)
+		} else {
+			ipv6 = append(ipv6, addr)
 		}
 	}
 	subnets := reportedSubnets(s)
@@ -37,11 +34,22 @@ func suggestRanges(s *report.Snapshot) (ranges []string) {
 				best = subnet
 			}
 		}
-		if r := rangeIn(best, nodes); r.IsValid() {
+		if r := rangeIn(best, taken); r.IsValid() {
 			ranges = append(ranges, r.String())
 		}
 	}
 	return ranges
+}
+
+func nodeAddresses(s *report.Snapshot) (all []netip.Addr) {
+	for _, n := range s.Nodes {
+		for _, a := range n.Status.Addresses {
+			if addr, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP {
+				all = append(all, addr)
+			}
+		}
+	}
+	return all
 }
 
 func reportedSubnets(s *report.Snapshot) (all []netip.Prefix) {
@@ -70,9 +78,9 @@ func subnetOf(addr netip.Addr, reported []netip.Prefix) netip.Prefix {
 	return netip.PrefixFrom(addr, bits).Masked()
 }
 
-// rangeIn returns addresses of a subnet that no node has, or an invalid range. In IPv4, they are near its end, but not
+// rangeIn returns addresses of a subnet that are not taken, or an invalid range. In IPv4, they are near its end, but not
 // the last ones, which routers often have. In IPv6, they begin at ::1:0, far from those that people give to hosts.
-func rangeIn(subnet netip.Prefix, nodes []netip.Addr) netipx.IPRange {
+func rangeIn(subnet netip.Prefix, taken []netipx.IPRange) netipx.IPRange {
 	if !subnet.IsValid() {
 		return netipx.IPRange{}
 	}
@@ -81,7 +89,7 @@ func rangeIn(subnet netip.Prefix, nodes []netip.Addr) netipx.IPRange {
 		first = step(subnet.Addr(), 1<<16)
 	}
 	for ; subnet.Contains(step(first, -2)); first = step(first, -suggested) { // the first two are the network and a router
-		if r := netipx.IPRangeFrom(first, step(first, suggested-1)); !slices.ContainsFunc(nodes, r.Contains) {
+		if r := netipx.IPRangeFrom(first, step(first, suggested-1)); !slices.ContainsFunc(taken, r.Overlaps) {
 			return r
 		}
 	}

@@ -18,8 +18,8 @@ import (
 type rollout struct {
 	controller appsv1.Deployment
 	speaker    appsv1.DaemonSet
-	pods       corev1.PodList
-	nodes      corev1.NodeList
+	pods       []corev1.Pod
+	nodes      []corev1.Node
 }
 
 // awaitRollout waits until the new pods are ready on all nodes that are ready.
@@ -33,10 +33,10 @@ func awaitRollout(ctx context.Context, c *cluster, p *plan, refs references, out
 			err = c.apps.Get().Namespace(namespace).Resource("daemonsets").Name(speakerName).Do(ctx).Into(&r.speaker)
 		}
 		if err == nil {
-			err = c.core.Get().Namespace(namespace).Resource("pods").Param("labelSelector", report.PodSelector).Do(ctx).Into(&r.pods)
+			r.pods, err = c.pods(ctx, namespace, report.PodSelector)
 		}
 		if err == nil {
-			err = c.core.Get().Resource("nodes").Param("resourceVersion", "0").Do(ctx).Into(&r.nodes) // from the cache
+			r.nodes, err = c.nodes(ctx)
 		}
 		if err != nil {
 			return progress{}, err
@@ -53,10 +53,10 @@ func (r rollout) progress(refs references, unconfigured bool) progress {
 		remedy: "Kubernetes continues the rollout when the cause is gone. For more, run bin/heraldctl doctor",
 	}
 	down := map[string]bool{}
-	for _, n := range r.nodes.Items {
+	for _, n := range r.nodes {
 		down[n.Name] = !nodeReady(n)
 	}
-	for _, pod := range r.pods.Items {
+	for _, pod := range r.pods {
 		isNew := slices.Contains(slices.Collect(maps.Values(refs)), pod.Spec.Containers[0].Image)
 		state := "pod " + pod.Name + ": " + report.PodState(&pod)
 		if pod.Spec.NodeName != "" {

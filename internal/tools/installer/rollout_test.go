@@ -56,15 +56,15 @@ func TestNodeThatIsDownStopsOnlyAnUpgrade(t *testing.T) {
 	var r rollout
 	r.controller.Spec.Replicas = new(int32(0))
 	r.speaker.Status = appsv1.DaemonSetStatus{DesiredNumberScheduled: 2, UpdatedNumberScheduled: 2}
-	r.nodes.Items = []corev1.Node{node("n1", "linux", "amd64"), node("n2", "linux", "amd64")}
-	r.nodes.Items[1].Status.Conditions = nil
+	r.nodes = []corev1.Node{node("n1", "linux", "amd64"), node("n2", "linux", "amd64")}
+	r.nodes[1].Status.Conditions = nil
 	refs := references{"speaker": "new"}
 
-	r.pods.Items = []corev1.Pod{speaker("n1", "new", corev1.ConditionTrue), speaker("n2", "new", corev1.ConditionFalse)}
+	r.pods = []corev1.Pod{speaker("n1", "new", corev1.ConditionTrue), speaker("n2", "new", corev1.ConditionFalse)}
 	if p := r.progress(refs, false); !p.finished {
 		t.Errorf("an installation waits: %+v", p)
 	}
-	r.pods.Items[1], r.speaker.Status.UpdatedNumberScheduled = speaker("n2", "old", corev1.ConditionFalse), 1
+	r.pods[1], r.speaker.Status.UpdatedNumberScheduled = speaker("n2", "old", corev1.ConditionFalse), 1
 	if p := r.progress(refs, false); p.finished || len(p.failures) != 1 || !strings.Contains(p.failures[0], "node n2 is not ready") {
 		t.Errorf("an upgrade does not name the node: %+v", p)
 	}
