@@ -5,7 +5,9 @@ import (
 	"net/netip"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -56,6 +58,36 @@ func TestTheChartIsUpgradedWithTheValuesOfEarlierBuilds(t *testing.T) {
 				s.still(key, addrs)
 			}
 		})
+	}
+}
+
+func TestTheChartOfAnEarlierBuildGetsNewProgramsFromACloneAndFromArchives(t *testing.T) {
+	earlier := packEarlier(t, firstWithMakeInstall)
+	releases(t)
+	u := newUser(t, false)
+	u.types("helm install herald " + earlier + " --namespace herald-system --create-namespace --set image.tag=" + parts.ImageTag)
+	begin(t).firstService()
+	upgrade := block(t, "upgrade.md", "make push").Text
+	u.keepsServing(func() {
+		u.types(upgrade)
+		u.runsTheClone()
+	})
+
+	clone := u.dir
+	for _, commands := range []func(){
+		func() { u.types(upgrade) },
+		func() {
+			u.types("make heraldctl images ARCHS=" + runtime.GOARCH)
+			u.loadsImages()
+			u.types(strings.NewReplacer("make push", "", "dist/", "dist/offline/").Replace(upgrade))
+		},
+	} {
+		u.dir = t.TempDir()
+		commit := u.types("cd " + clone + " && " + newCommit + " && git archive HEAD | tar -x -C " + u.dir + " && git rev-parse --short HEAD")
+		commands()
+		if version := u.runsTheLastBuild(); !strings.HasPrefix(version, commit) {
+			t.Errorf("the archive of %s has the version %s", commit, version)
+		}
 	}
 }
 

@@ -86,7 +86,7 @@ func settle(kind string, o, meta map[string]any) bool {
 		}
 		slices.Sort(types)
 		o["status"] = types
-	case "pods":
+	case "pods", "deployments.apps":
 		delete(o, "status")
 	}
 	return true

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,7 +20,7 @@ import (
 )
 
 // reader runs commands of the documentation, in a checkout after make build.
-type reader struct{ checkout, path string }
+type reader struct{ path string }
 
 func newReader(t *testing.T) reader {
 	t.Helper()
@@ -35,7 +34,7 @@ func newReader(t *testing.T) reader {
 			t.Fatal(err)
 		}
 	}
-	return reader{root, dir + ":" + os.Getenv("PATH")}
+	return reader{dir + ":" + os.Getenv("PATH")}
 }
 
 // follow runs the code block of a page that contains a text. Package static tests that a call exists for each block that claims it.
@@ -46,13 +45,17 @@ func (r reader) follow(s *transcript, name, part string) {
 
 func (r reader) followOn(s *transcript, host, name, part string) {
 	s.t.Helper()
-	b := block(s.t, name, part)
-	s.say("%s:%d, on %s:\n%s", name, b.Line, host, b.Text)
-	cmd := cluster.Command(s.t.Context(), host, "bash", "-euo", "pipefail", "-c", b.Text)
-	cmd.Dir = r.checkout
+	r.run(s, host, block(s.t, name, part).Text)
+}
+
+func (r reader) run(s *transcript, host, script string) {
+	s.t.Helper()
+	s.say("on %s:\n%s", host, script)
+	cmd := cluster.Command(s.t.Context(), host, "bash", "-euo", "pipefail", "-c", script)
+	cmd.Dir = root
 	cmd.Env = append(cmd.Env, "PATH="+r.path, "HOME="+s.t.TempDir(), "KUBECONFIG="+cluster.Kubeconfig())
 	if out, err := cmd.CombinedOutput(); err != nil {
-		s.t.Fatalf("%s:%d: %v: %s", name, b.Line, err, out)
+		s.t.Fatalf("%v: %s", err, out)
 	}
 }
 
@@ -74,40 +77,24 @@ func block(t *testing.T, name, part string) page.Block {
 	return p.Blocks[i]
 }
 
-// From the manifest to the chart, to a release with its own registry, and away, with the commands of the documentation.
+// From the manifest to the chart, to a new commit, and away, with the commands of the documentation.
 func TestHeraldIsInstalledTakenOverUpgradedAndUninstalledAsThePagesSay(t *testing.T) {
 	releases(t)
-	r, s := newReader(t), begin(t)
+	r, u := newReader(t), newUser(t, false)
+	s := u.transcript
 	r.follow(s, "install.md", "kubectl apply --server-side -f manifests/herald.yaml")
 	s.firstService()
 	key, addrs := gossipKey(t), s.addresses("web")
-	r.follow(s, "install.md", "--take-ownership")
-	wait.Within(s.t, patience, func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
+	u.types(block(t, "install.md", "--take-ownership").Text)
+	u.runsTheClone()
 	s.still(key, addrs)
 
-	// The chart of a release contains its registry, which has no images here.
-	text, err := os.ReadFile(filepath.Join(root, "charts", "herald", "values.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	checkout := t.TempDir()
-	if out, err := exec.Command("cp", "-rL", filepath.Join(root, "charts"), checkout).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	values := strings.Replace(string(text), "registry: localhost", "registry: registry.example.com/herald", 1)
-	if err := os.WriteFile(filepath.Join(checkout, "charts", "herald", "values.yaml"), []byte(values), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	reader{checkout, r.path}.follow(s, "upgrade.md", "--reset-then-reuse-values")
-	speakers, err := kube.AppsV1().DaemonSets(install.Namespace).Get(t.Context(), install.Speaker, metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if image := speakers.Spec.Template.Spec.Containers[0].Image; !strings.HasPrefix(image, "registry.example.com/herald/") {
-		t.Errorf("after the upgrade, speakers run %s", image)
-	}
+	u.types(newCommit)
+	u.types(block(t, "upgrade.md", "make push").Text)
+	u.runsTheClone()
 	r.follow(s, "upgrade.md", "helm rollback")
-	s.running("dev")
+	u.types("git checkout --quiet HEAD~ && make heraldctl")
+	u.runsTheClone()
 
 	r.follow(s, "uninstall.md", "helm uninstall")
 	if now := s.addresses("web"); len(now) != len(addrs) {
@@ -119,7 +106,8 @@ func TestHeraldIsInstalledTakenOverUpgradedAndUninstalledAsThePagesSay(t *testin
 		t.Errorf("after cleanup, Services show %v", shown)
 	}
 	without(t)
-	r.follow(s, "install.md", "kubectl create namespace")
+	u.isRefused("kubectl get namespace herald-images", "NotFound")
+	u.types(block(t, "install.md", "kubectl create namespace").Text)
 	wait.Within(s.t, patience, func(ctx context.Context) error { return install.Ready(ctx, kube, nodes) })
 }
 

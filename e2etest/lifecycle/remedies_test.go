@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/wait"
 )
 
@@ -26,7 +27,7 @@ func (u *user) doctorSays(problem string, want bool) (out string) {
 // followsDoctor types the command that heraldctl doctor prints for a problem, and waits for the end of the problem.
 func (u *user) followsDoctor(problem string) {
 	u.t.Helper()
-	remedy := regexp.MustCompile(`\(` + problem + `\)\n.*: ((make|helm) .*)`)
+	remedy := regexp.MustCompile(`\(` + problem + `\)\n(?:.*\n)??.*-> .*: ((make|helm) .*)`)
 	command := remedy.FindStringSubmatch(u.doctorSays("("+problem+")", true))
 	if command == nil {
 		u.t.Fatalf("doctor prints no command for %s", problem)
@@ -72,4 +73,20 @@ func TestDoctorsCommandsRepairWhatHelmHasInstalled(t *testing.T) {
 	u.doctorSays("add the Secret to the chart value bgp.passwordSecrets, and upgrade the release", true)
 	u.types("helm upgrade " + release + " --reset-then-reuse-values --set 'bgp.passwordSecrets={old,router}'")
 	u.doctorSays(cannotReadSecret, false)
+}
+
+func TestDoctorNamesThePodsThatAnUpgradeHasLeftWithOldPrograms(t *testing.T) {
+	earlier := packEarlier(t, parts.EarlierBuilds[3]) // its steering container does not answer today's liveness probe
+	releases(t)
+	u := newUser(t, false)
+	u.types("helm install herald " + earlier + " --namespace herald-system --create-namespace --set image.tag=" + parts.ImageTag)
+	u.running(parts.ImageTag)
+	u.types("make heraldctl")
+	u.doctorSays("OutdatedProgram", false)
+
+	u.types("helm upgrade herald charts/herald --namespace herald-system --reset-then-reuse-values --force-conflicts")
+	u.doctorSays("herald-controller:"+parts.ImageTag+" is older than its manifest", true)
+	u.doctorSays(fmt.Sprint(nodes+1, " Pods: "), true) // and all speakers
+	u.followsDoctor("OutdatedProgram")
+	u.runsTheClone()
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -52,25 +53,7 @@ func TestUninstallingInAnyOrderLeavesNothing(t *testing.T) {
 	begin(t).kubectl("apply", "-f", services)
 	t.Cleanup(func() { begin(t).kubectl("delete", "--wait", "-f", services) })
 	ctl(begin(t), "cleanup") // events of earlier tests
-	var before map[string]string
-	wait.Within(t, patience, func(ctx context.Context) error { // until two looks show the same, and earlier tests' namespaces are gone
-		namespaces, err := kube.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
-		if err != nil {
-			return err
-		}
-		for _, n := range namespaces.Items {
-			if n.DeletionTimestamp != nil {
-				return fmt.Errorf("namespace %s is still being deleted", n.Name)
-			}
-		}
-		last := before
-		before, err = everything(ctx)
-		if err == nil && !maps.Equal(last, before) {
-			err = errors.New("the cluster is still changing")
-		}
-		return err
-	})
-	t.Logf("%d objects before the first install", len(before))
+	before := atRest(t)
 
 	for _, order := range []struct {
 		name  string
@@ -112,6 +95,44 @@ func TestUninstallingInAnyOrderLeavesNothing(t *testing.T) {
 			s.say("nothing is left")
 		})
 	}
+}
+
+// atRest returns everything in the cluster.
+func atRest(t *testing.T) (before map[string]string) {
+	t.Helper()
+	wait.Within(t, patience, func(ctx context.Context) error { // until two looks show the same, and earlier tests' namespaces are gone
+		namespaces, err := kube.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		for _, n := range namespaces.Items {
+			if n.DeletionTimestamp != nil {
+				return fmt.Errorf("namespace %s is still being deleted", n.Name)
+			}
+		}
+		last := before
+		before, err = everything(ctx)
+		if err == nil && !maps.Equal(last, before) {
+			err = errors.New("the cluster is still changing")
+		}
+		return err
+	})
+	t.Logf("%d objects before the first install", len(before))
+	return before
+}
+
+func TestMakeUninstallLeavesTheNamespaceOfOthers(t *testing.T) {
+	without(t)
+	u := newUser(t, false)
+	u.types("make uninstall YES=1") // without Herald, but with the events of earlier tests
+	before := atRest(t)
+	u.types("helm install lb charts/herald --namespace default --set networkPolicy.enabled=true,metrics.auth=token --wait")
+	_, last, _ := strings.Cut(u.types("make uninstall YES=1"), "If that contains only Herald, run:")
+	if left := u.types("kubectl get all,secrets,leases,roles,networkpolicies -o name"); strings.Contains(left, "herald") {
+		t.Errorf("make uninstall has left\n%s", left)
+	}
+	u.types(last)
+	u.same(before)
 }
 
 // marked waits for all that Herald writes on objects that are not its own.

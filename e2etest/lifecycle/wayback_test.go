@@ -6,11 +6,13 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/service"
@@ -36,14 +38,16 @@ spec: {ipAddressPools: [lan]%s}
 
 func TestTheWayBackWithEveryNewField(t *testing.T) {
 	t.Run("to 8c27f62 with objects", func(t *testing.T) {
-		wayBack(t, defaultManifest(), build(t, parts.EarlierBuilds[2]).Manifest, configureObjects)
+		wayBack(t, defaultManifest(), build(t, parts.EarlierBuilds[2]).Manifest, configureObjects, "herald-reserved-ports")
 	})
 	t.Run("to b4d1078 with a ConfigMap", func(t *testing.T) {
-		wayBack(t, filepath.Join(root, "manifests", "herald-configmap.yaml"), build(t, parts.EarlierBuilds[0]).ConfigMap, configureConfigMap)
+		wayBack(t, filepath.Join(root, "manifests", "herald-configmap.yaml"), build(t, parts.EarlierBuilds[0]).ConfigMap, configureConfigMap,
+			"herald-reserved-ports herald-controller-pods")
 	})
 }
 
-func wayBack(t *testing.T, current, earlier string, configure func(*transcript, string)) {
+// wayBack follows docs/upgrade.md. unknown are the names that the page adds for this build.
+func wayBack(t *testing.T, current, earlier string, configure func(*transcript, string), unknown string) {
 	without(t)
 	t.Cleanup(func() {
 		begin(t).kubectl("delete", "--ignore-not-found", "-f", current)
@@ -71,6 +75,10 @@ func wayBack(t *testing.T, current, earlier string, configure func(*transcript, 
 	configure(s, fmt.Sprintf(poolAndAdvertisement, rewrittenPool, ""))
 	s.kubectl("apply", "--server-side", "-f", earlier)
 	s.running(parts.ImageTag)
+	prune := block(t, "upgrade.md", "herald-pool-ports")
+	r.run(s, lab.CP, strings.TrimSpace(prune.Text)+" "+unknown+`
+		diff <(kubectl get $kinds -l app.kubernetes.io/part-of=herald -o name | sort) \
+			<(kubectl get -f `+earlier+` -o name | grep -E '^(validating|clusterrole)' | sort)`)
 	r.follow(s, "upgrade.md", "heraldlb.io/Reachable")
 
 	if reachable(t.Context()) {

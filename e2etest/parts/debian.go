@@ -107,6 +107,11 @@ func (c Cache) Kea(ctx context.Context) (Unpacked, error) {
 	return c.unpacked(ctx, "kea-dhcp4-server", "usr/sbin/kea-dhcp4", "-v")
 }
 
+// Registry returns the registry of the Distribution project.
+func (c Cache) Registry(ctx context.Context) (Unpacked, error) {
+	return c.unpacked(ctx, "docker-registry", "usr/bin/docker-registry", "--version")
+}
+
 // unpacked returns a program of a package. Libraries that the machine has are not unpacked. If the machine has lost one
 // of them since, the program no longer starts, and the package is unpacked again. A system without apt uses the program that
 // its user has installed.

@@ -172,7 +172,7 @@ func TestFlagsExist(t *testing.T) {
 	}
 	for _, other := range []string{
 		"kubeconfig", "context", "namespace", "as", "server-side", "ignore-not-found", // kubectl
-		"force-conflicts", "reuse-values", // helm
+		"force-conflicts", "reuse-values", "values", // helm
 		"ignore-exclude-lb",  // MetalLB
 		"tls-san", "disable", // k3s and RKE2
 		"controllers",              // cloud controller managers
