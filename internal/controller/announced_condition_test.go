@@ -461,3 +461,25 @@ func TestReasonWhyAServiceWasNeverAnnouncedIsAnEvent(t *testing.T) {
 		}
 	}
 }
+
+// No speaker owns a node address, so the newest event of its Service must come from the controller.
+func TestEventsFollowThePodsOfAServiceWithNodeAddresses(t *testing.T) {
+	noPod := metav1.Condition{Type: service.ConditionAnnounced, Status: metav1.ConditionFalse, Reason: v1beta1.ReasonNoEndpoints}
+	ready := metav1.Condition{Type: service.ConditionAnnounced, Status: metav1.ConditionTrue, Reason: service.ReasonAnnounced}
+	for origin, want := range map[service.Origin][]string{
+		service.OnNode:  {eventNotAnnounced, eventAddressAnnounced, eventNotAnnounced},
+		service.Virtual: {eventNotAnnounced},
+	} {
+		e := serviceState{svc: &corev1.Service{}, addresses: service.Addresses{{Origin: origin}}}
+		var got []string
+		for _, c := range []metav1.Condition{noPod, ready, ready, noPod, noPod} {
+			for _, event := range e.announcedEvents(&c) {
+				got = append(got, event.reason)
+			}
+			e.svc.Status.Conditions = []metav1.Condition{c}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("origin %v: the events are %v, want %v", origin, got, want)
+		}
+	}
+}

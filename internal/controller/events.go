@@ -18,6 +18,7 @@ import (
 
 // Reasons of events.
 const (
+	eventAddressAnnounced      = "AddressAnnounced"
 	eventAddressAssigned       = "AddressAssigned"
 	eventAddressReleased       = "AddressReleased"
 	eventAddressConflict       = "AddressConflict"
@@ -85,9 +86,7 @@ func eventsOf(e serviceState, want kube.ServiceStatus) (all []event) {
 			all = append(all, event{true, eventAnnotationIgnored, ignored.String(), nil, ""})
 		}
 	}
-	if c, had := want.Condition(service.ConditionAnnounced), service.Announced(e.svc); neverAnnounced(c, had) {
-		all = append(all, event{c.Reason != v1beta1.ReasonNoEndpoints, eventNotAnnounced, c.Message, nil, ""})
-	}
+	all = append(all, e.announcedEvents(want.Condition(service.ConditionAnnounced))...)
 	for _, c := range want.Conditions {
 		if reasons, has := conditionEvents[c.Type]; has {
 			had := meta.FindStatusCondition(e.svc.Status.Conditions, c.Type)
@@ -118,11 +117,23 @@ func failureEvents(c, had *metav1.Condition, failed, recovered string) []event {
 	return nil
 }
 
-// neverAnnounced reports whether a condition, which replaces had, has a new reason why no node has announced the Service so far. When a node
-// stops to announce it, speakers record an event.
-func neverAnnounced(c, had *metav1.Condition) bool {
-	return c != nil && c.Status == metav1.ConditionFalse && c.Reason != service.ReasonObserving &&
-		(had == nil || had.Status != metav1.ConditionTrue && had.Reason != c.Reason)
+// announcedEvents returns the event about a new condition Announced, unless speakers record one. They do that when an address
+// gets or loses its owner, which only virtual addresses have.
+func (e *serviceState) announcedEvents(c *metav1.Condition) []event {
+	if c == nil || c.Reason == service.ReasonObserving {
+		return nil
+	}
+	had := service.Announced(e.svc)
+	startsOrStops := c.Status == metav1.ConditionTrue || had != nil && had.Status == metav1.ConditionTrue
+	withoutOwner := len(e.addresses) > 0 && len(e.addresses.From(service.Virtual)) == 0
+	if startsOrStops && !withoutOwner {
+		return nil
+	}
+	all := failureEvents(c, had, eventNotAnnounced, eventAddressAnnounced)
+	if len(all) > 0 && c.Reason == v1beta1.ReasonNoEndpoints {
+		all[0].warning = false // the pods may be starting
+	}
+	return all
 }
 
 // released returns the reason why a Service loses an address.
