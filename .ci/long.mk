@@ -22,7 +22,7 @@ long-fuzz:
 
 long-histories:
 	@$(MAKE) --no-print-directory histories HISTORIES='-new-seeds 20m'
-	@$(MAKE) --no-print-directory histories HISTORIES='-new-seeds 10m -manifest herald-steering.yaml -run /steering'
+	@$(MAKE) --no-print-directory histories HISTORIES='-new-seeds 10m -manifest herald-with-return-path.yaml -run /steering'
 
 long-measurements: MEASURE = $(GO) test -count=1 -timeout 90m -v ./e2etest -part=long
 long-measurements: lab-programs

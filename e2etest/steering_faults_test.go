@@ -46,7 +46,7 @@ func newSteeredLab(t *testing.T) steeredLab {
 		Annotations: map[string]string{"heraldlb.io/address-pool": "steered"}}
 	advertisement := l2Advertisement("steered", preferNode("n1")+", rebalance: OnPreference, distribution: AllNodes")
 	err = errors.Join(err,
-		install.Manifest(t.Context(), l.Lab, l.Kube, manifest(t, "herald-steering.yaml")),
+		install.Manifest(t.Context(), l.Lab, l.Kube, manifest(t, "herald-with-return-path.yaml")),
 		l.Lab.Apply(t.Context(), append(poolManifest("steered", `addresses: [192.0.2.200/32, "2001:db8:1::200/128"]`), advertisement...)),
 		l.App(t.Context()),
 		l.Lab.Apply(t.Context(), svc.Manifest()))

@@ -30,7 +30,7 @@ var fixedSeeds = []uint64{11, 21, 77101}
 var (
 	newSeeds     = flag.Duration("new-seeds", 0, "for how long to play new seeds, after those of the known faults")
 	labs         = flag.Int("labs", 4, "how many histories are played at a time")
-	manifestName = flag.String("manifest", "herald.yaml", "the manifest with the container; herald-steering.yaml has the return path")
+	manifestName = flag.String("manifest", "herald.yaml", "the manifest with the container, such as herald-with-return-path.yaml")
 )
 
 func init() {
