@@ -76,7 +76,8 @@ func TestWebPageShowsMove(t *testing.T) {
 	belongsTo(t, lightPart)
 	addr := addresses(service(t, app.Service{Name: "looked-at", Selects: "testapp"}))[0].String()
 	p := browser.Open(t, serveWebPage(t), 1100, "light")
-	at := fmt.Sprintf(`[...document.querySelectorAll("#addresses tr")].find(r => r.cells[0].innerText === %q)?.cells[2].innerText`, addr)
+	const entries = `[...document.querySelectorAll("#services .entries tr")]`
+	at := fmt.Sprintf(entries+`.find(r => r.cells[0].innerText === %q)?.querySelector(".nodes").innerText`, addr)
 	var owner string
 	within(t, 10*time.Second, func(context.Context) error {
 		if owner = browser.Eval[string](p, at+` ?? ""`); owner == "" {
@@ -86,7 +87,7 @@ func TestWebPageShowsMove(t *testing.T) {
 	})
 	// The page shows the move as soon as there is an event, and the new owner when its speaker has reported the address.
 	eventShown := p.When(fmt.Sprintf(`document.getElementById("events").innerText.includes("%s moved from node %s")`, addr, owner))
-	ownerShown := p.When(fmt.Sprintf(`(%s ?? %q) !== %[2]q`, at, owner))
+	ownerShown := p.When(fmt.Sprintf(`(%s || %q) !== %[2]q`, at, owner))
 	t.Cleanup(func() { waitForNode(t, owner); waitForGossip(t) })
 	t.Cleanup(func() { restore(t, cluster.Start, owner) })
 	connections := newConnections(t, "client", netip.MustParseAddr(addr), probe.DefaultInterval)

@@ -1,17 +1,21 @@
 package browser
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/kube/kubetest"
+	"heraldlb.io/herald/internal/service"
 )
 
 // now is the time in a fake cluster.
@@ -20,18 +24,14 @@ var now = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 // serviceNames are the names of the Services in the screenshots.
 var serviceNames = []string{"shop/checkout", "shop/catalog", "media/stream", "git/ssh", "mail/smtp", "mail/imap", "monitoring/grafana", "iot/mqtt", "shop/search", "dns/resolver", "registry/images"}
 
+// ports are those of the Services that do not have port 443.
+var ports = map[string]int{"ssh": 22, "smtp": 25, "imap": 993, "mqtt": 8883, "resolver": 53}
+
 // fakeCluster returns an API server with the objects of a cluster. One node is drained, and one BGP session is down. All nodes
 // announce every fourth Service by BGP.
 func fakeCluster(t testing.TB, nodes, services int) *kubetest.API {
 	api := kubetest.OnSocket(t)
-	add := func(resource, object string, args ...any) {
-		t.Helper()
-		var obj unstructured.Unstructured
-		if err := yaml.Unmarshal(fmt.Appendf(nil, object, args...), &obj.Object); err != nil {
-			t.Fatal(err)
-		}
-		api.Create(resource, &obj)
-	}
+	add := creator(t, api)
 	const since = "2026-01-01T12:00:00Z"
 	condition := func(kind, status, reason string) string {
 		return fmt.Sprintf("{type: %s, status: %q, reason: %s, message: '', lastTransitionTime: %q}", kind, status, reason, since)
@@ -61,7 +61,8 @@ status: {ipv4: {total: "%d", assigned: %d, available: "%d", outside: 0}, conditi
 	}
 	for i := range nodes {
 		name := fmt.Sprint("worker-", i+1)
-		add("nodes", `{apiVersion: v1, kind: Node, metadata: {name: %s, labels: {kubernetes.io/hostname: %[1]s}}, status: {conditions: [{type: Ready, status: "True"}]}}`, name)
+		add("nodes", `{apiVersion: v1, kind: Node, metadata: {name: %s, labels: {kubernetes.io/hostname: %[1]s}},
+status: {addresses: [{type: InternalIP, address: 10.0.1.%d}], conditions: [{type: Ready, status: "True"}]}}`, name, i%250+1)
 		var sessions []string
 		for j, p := range peers {
 			state, lastError := "Established", ""
@@ -75,10 +76,12 @@ status: {ipv4: {total: "%d", assigned: %d, available: "%d", outside: 0}, conditi
 			draining = "draining: true, connections: 17, "
 		}
 		add("speakers", `{apiVersion: heraldlb.io/v1beta1, kind: Speaker, metadata: {name: %s}, status: {version: v1.0.0, %s conditions: [%s, %s],
+features: {steering: {state: Active}}, leases: [{mac: "02:00:00:00:00:99", state: Bound, domain: lan}],
 gossip: {majority: true}, interfaces: [{name: eth0, mac: "02:00:00:00:00:01", arp: true, ndp: true, subnets: [10.0.0.0/8]}], sessions: [%s]}}`,
 			name, draining, condition("Ready", "True", "Ready"), condition("ServicePathHealthy", "True", "Healthy"), strings.Join(sessions, ", "))
 	}
 	announced := make([][]string, nodes)
+	var attempts []string
 	lan, internet := netip.MustParseAddr("10.1.0.0"), netip.MustParseAddr("10.2.0.0")
 	for _, ns := range []string{"shop", "media", "git", "mail", "monitoring", "iot", "dns", "registry", "more"} {
 		add("namespaces", `{apiVersion: v1, kind: Namespace, metadata: {name: %s}}`, ns)
@@ -104,13 +107,18 @@ gossip: {majority: true}, interfaces: [{name: eth0, mac: "02:00:00:00:00:01", ar
 			}
 			announced[n] = append(announced[n], fmt.Sprintf(`{namespace: %s, name: %s, address: %s, role: Owner, protocol: L2, interfaces: [eth0], since: %q}`, namespace, name, addr, at))
 		}
+		if i < len(serviceNames) {
+			attempts = append(attempts, fmt.Sprintf(`{namespace: %s, name: %s, address: %s, result: Reached}`, namespace, name, addr))
+		}
 		add("services", `{apiVersion: v1, kind: Service, metadata: {namespace: %s, name: %s, annotations: {heraldlb.io/pool: %s, heraldlb.io/allocated-addresses: %s}},
-spec: {selector: {app: x}, type: LoadBalancer, ipFamilies: [IPv4], externalTrafficPolicy: Cluster, ports: [{port: 443}]},
+spec: {selector: {app: x}, type: LoadBalancer, ipFamilies: [IPv4], externalTrafficPolicy: Cluster, ports: [{port: %[6]d}]},
 status: {loadBalancer: {ingress: [{ip: %[4]s}]}, conditions: [{type: heraldlb.io/Allocated, status: "True", reason: AddressAssigned, message: "Holds %[4]s from pool %[3]s", lastTransitionTime: %[5]q}]}}`,
-			namespace, name, pool, addr, since)
+			namespace, name, pool, addr, since, cmp.Or(ports[name], 443))
 		add("endpointslices", `{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {namespace: %s, name: %s-1, labels: {kubernetes.io/service-name: %[2]s}}, addressType: IPv4,
 endpoints: [{addresses: [10.9.0.1], nodeName: worker-1, conditions: {ready: true}}, {addresses: [10.9.1.1], nodeName: worker-%d, conditions: {ready: true}}]}`, namespace, name, min(2, nodes))
 	}
+	add("announcementslices", `{apiVersion: heraldlb.io/v1beta1, kind: AnnouncementSlice, metadata: {name: checks}, nodeName: worker-4,
+attempts: [%s]}`, strings.Join(attempts, ", "))
 	const perSlice = 500
 	for i, all := range announced {
 		for part := 0; part*perSlice < len(all); part++ {
@@ -126,4 +134,51 @@ endpoints: [{addresses: [10.9.0.1], nodeName: worker-1, conditions: {ready: true
 reportingInstance: speaker, reason: AddressMoved, action: Announce, type: Normal, regarding: {kind: Service, namespace: %[1]s, name: %[3]s}, note: %[4]q}`, e.namespace, i, e.name, e.note)
 	}
 	return api
+}
+
+// creator returns a function that creates an object from a format string with YAML.
+func creator(t testing.TB, api *kubetest.API) func(resource, object string, args ...any) {
+	return func(resource, object string, args ...any) {
+		t.Helper()
+		var obj unstructured.Unstructured
+		if err := yaml.Unmarshal(fmt.Appendf(nil, object, args...), &obj.Object); err != nil {
+			t.Fatal(err)
+		}
+		api.Create(resource, &obj)
+	}
+}
+
+// mixedCluster returns a small fakeCluster that also has a pool with DHCP and one with node addresses, each with a Service.
+func mixedCluster(t testing.TB) *kubetest.API {
+	api := fakeCluster(t, 5, len(serviceNames))
+	add := creator(t, api)
+	const pool = `{apiVersion: heraldlb.io/v1beta1, kind: IPAddressPool, metadata: {name: %s}, spec: %s,
+status: {conditions: [{type: Available, status: "True"}], %s}}`
+	add("ipaddresspools", pool, "nodes", `{nodes: {ports: ["80"]}}`, `ipv4: {total: "2", assigned: 2, available: "2"}`)
+	add("ipaddresspools", pool, "dhcp", "{dhcp: {}}", `ipv4: {total: "20", assigned: 1, available: "19"},
+leases: [{mac: "02:00:00:00:00:99", hostname: wiki-git, address: 10.0.2.229}]`)
+	addService(t, api, "wiki", "Holds 10.0.2.229 from pool dhcp", v1beta1.ResultReached, "10.0.2.229")
+	addService(t, api, "pages", "Uses addresses of nodes: 10.0.1.1 and 10.0.1.2 from pool nodes", v1beta1.ResultReached,
+		"10.0.1.1", "10.0.1.2")
+	return api
+}
+
+// addService adds a Service to the namespace git. allocated is the message of its condition, and result that of its checks.
+func addService(t testing.TB, api *kubetest.API, name, allocated string, result v1beta1.AttemptResult, addresses ...string) {
+	since := metav1.NewMicroTime(now.Add(-time.Hour))
+	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "git", Name: name}}
+	svc.Spec = corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}}
+	svc.Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionTrue, Message: allocated}}
+	slice := &v1beta1.AnnouncementSlice{ObjectMeta: metav1.ObjectMeta{Name: name}, NodeName: "worker-3"}
+	for _, addr := range addresses {
+		svc.Status.LoadBalancer.Ingress = append(svc.Status.LoadBalancer.Ingress, corev1.LoadBalancerIngress{IP: addr})
+		slice.Attempts = append(slice.Attempts, v1beta1.Attempt{Namespace: "git", Name: name, Address: addr, Port: 80, Result: result})
+	}
+	for _, h := range service.AddressesOf(svc).From(service.Virtual) {
+		slice.Announcements = append(slice.Announcements, v1beta1.Announcement{
+			Namespace: "git", Name: name, Address: h.Addr.String(), Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolL2, Since: since,
+		})
+	}
+	api.Create("services", svc)
+	api.Create("announcementslices", slice)
 }

@@ -47,7 +47,7 @@ func serveUI(t testing.TB, api *kubetest.API) (url string) {
 
 // The page looks like the screenshots in docs/images, which the documentation uses, and has no accessibility problems.
 func TestScreenshots(t *testing.T) {
-	url := serveUI(t, fakeCluster(t, 5, len(serviceNames)))
+	url := serveUI(t, mixedCluster(t))
 	for _, view := range []struct{ name, query, scheme string }{
 		{"ui", "", "light"}, // in the README
 		{"ui-dark", "", "dark"},
@@ -85,12 +85,55 @@ func TestScreenshotsOfProblems(t *testing.T) {
 	}
 }
 
-func TestPageFitsOnAPhone(t *testing.T) {
-	url := serveUI(t, fakeCluster(t, 5, len(serviceNames)))
-	for _, query := range []string{"", "?address=10.1.0.3", "?node=worker-1", "?search=10.1"} {
-		p := Open(t, url+query, 390, "light")
-		Do(p, chromedp.WaitVisible(chromedp.CSS("#connection")))
-		p.fits(390)
+// brokenTexts is a script that returns the addresses and times that take more than one line.
+const brokenTexts = `(() => {
+	const broken = [], texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+	while (texts.nextNode()) {
+		for (const m of texts.currentNode.data.matchAll(/\d+(\.\d+){3}|[0-9a-f]+(:+[0-9a-f]+)+/g)) {
+			const range = document.createRange();
+			range.setStart(texts.currentNode, m.index);
+			range.setEnd(texts.currentNode, m.index + m[0].length);
+			if (new Set([...range.getClientRects()].map(r => r.top)).size > 1) broken.push(m[0]);
+		}
+	}
+	return broken;
+})()`
+
+func TestPageFitsEachScreenWithoutBreakingAddresses(t *testing.T) {
+	const longest = "2001:db8:8888:8888:8888:8888:8888:8888"
+	api, name := mixedCluster(t), strings.Repeat("w", 63)
+	addService(t, api, name, "Holds "+longest+" from pool lan", v1beta1.ResultRefused, longest)
+	creator(t, api)("events", `{apiVersion: events.k8s.io/v1, kind: Event, metadata: {namespace: git, name: long},
+eventTime: "2026-01-02T11:59:00.000000Z", reportingController: heraldlb.io/controller, reason: NotReachable, type: Warning,
+regarding: {kind: Service, namespace: git, name: %s}, note: %q}`, name, strings.Repeat(longest+" refuses connections. ", 5))
+	url := serveUI(t, api)
+	p := Open(t, url, 390, "light")
+	for _, query := range []string{"", "?address=" + longest, "?node=worker-3", "?search=10.1"} {
+		Do(p, chromedp.Navigate(url+query))
+		for _, width := range []int64{390, 768, 1060, 1360, 1920} {
+			Do(p, chromedp.EmulateViewport(width, 900))
+			p.fits(width)
+			if broken := Eval[[]string](p, brokenTexts); len(broken) > 0 {
+				t.Errorf("%q on a screen of %d pixels breaks %v", query, width, broken)
+			}
+		}
+	}
+}
+
+func TestEachServiceHasOneRow(t *testing.T) {
+	api := mixedCluster(t)
+	addService(t, api, "typo", "Holds 10.1.0.19 from pool lan", v1beta1.ResultRefused, "10.1.0.19")
+	text := Open(t, serveUI(t, api), 1360, "light").Text()
+	for _, want := range []string{
+		"Ports Changed git/typo Unreachable Refused 10.1.0.19 worker-3 ARP 80/TCP", // the first one
+		"git/wiki Reachable 10.0.2.229 worker-3 ARP wiki-git.lan 80/TCP",
+		"git/pages Reachable 10.0.1.1 worker-1 node address 10.0.1.2 worker-2 node address 80/TCP",
+		"shop/checkout Reachable 10.2.0.1 worker-1, worker-2 and 3 more BGP 443/TCP",
+		"Connections survive moves",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the page lacks %q:\n%s", want, text)
+		}
 	}
 }
 

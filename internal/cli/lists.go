@@ -128,7 +128,12 @@ func (a *app) speakers() *cobra.Command {
 		func(s *report.Snapshot) error {
 			all := report.Speakers(s)
 			return printList(a, all, func(sp report.Speaker) string { return "node/" + sp.Node },
-				func(w io.Writer) { a.table(w, report.SpeakerTable(all), "No speakers found: nothing is announced.") })
+				func(w io.Writer) {
+					a.table(w, report.SpeakerTable(all), "No speakers found: nothing is announced.")
+					if survival := report.Survival(all); survival.Text != "" {
+						fmt.Fprintf(w, "\n%s %s.\n", report.Connections, survival.Text)
+					}
+				})
 		})
 }
 

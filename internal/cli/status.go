@@ -31,8 +31,10 @@ func (a *app) showStatus(w io.Writer, s *report.Snapshot, st report.Status) {
 	unread(w, report.Together(st.Unread), "\n")
 	a.causes(w, s, st.Causes)
 	numbers := st.Summary()
-	if len(st.Causes) > 0 { // what is fine would distract
-		numbers = slices.DeleteFunc(numbers, func(row []report.Cell) bool { return row[1].Tone == report.Good })
+	if len(st.Causes) > 0 { // what is fine would distract, but a remedy may move addresses
+		numbers = slices.DeleteFunc(numbers, func(row []report.Cell) bool {
+			return row[1].Tone == report.Good && row[0].Text != report.Connections
+		})
 	}
 	if len(numbers) > 0 {
 		fmt.Fprintln(w)

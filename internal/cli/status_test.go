@@ -40,8 +40,8 @@ error  Lease/herald-system/herald-controller  NoLeader: no controller is leading
 		t.Errorf("got\n%s\nwant\n%s", &text, want)
 	}
 	lines := strings.Split(strings.TrimSpace(text.String()), "\n")
-	if len(lines) > 15 || slices.ContainsFunc(lines, func(l string) bool { return len(l) > 80 }) {
-		t.Errorf("%d lines, want at most 15 with at most 80 characters:\n%s", len(lines), &text)
+	if len(lines) > 16 || slices.ContainsFunc(lines, func(l string) bool { return len(l) > 80 }) {
+		t.Errorf("%d lines, want at most 16 with at most 80 characters:\n%s", len(lines), &text)
 	}
 
 	if err := web.Write(&page, s); err != nil {
@@ -49,7 +49,7 @@ error  Lease/herald-system/herald-controller  NoLeader: no controller is leading
 	}
 	_, body, _ := strings.Cut(page.String(), "<body>")
 	rest := plain(body)
-	for _, next := range []string{"prod-eu", "2 of 5,000 Services are unreachable, since 11:40", "team-21/svc-4321, team-22/svc-4322", "Speaker/node-137", "BGPPeer/core-2", "Speakers"} {
+	for _, next := range []string{"prod-eu", "2 of 5,000 Services are unreachable, since 11:40", "team-21/svc-4321", "team-22/svc-4322", "Speaker/node-137", "BGPPeer/core-2", "Speakers"} {
 		_, after, found := strings.Cut(rest, next)
 		if !found {
 			t.Fatalf("the page does not show %q after the earlier texts: %.1000s", next, plain(body))

@@ -119,7 +119,7 @@ func TestPageContainsTheOutputOfCommands(t *testing.T) {
 func TestSearchFindsServicesWithoutAddresses(t *testing.T) {
 	url := serving(t, cluster(t))
 	_, page := get(t, url+"?search=SHOP/b", func(*http.Request) {})
-	if said := plain(page); !strings.Contains(said, "By Since none shop/back not announced: No IPv4 address") || strings.Contains(said, "192.0.2.100 default/web n1") {
+	if said := plain(page); !strings.Contains(said, "shop/back Pending PoolExhausted") || strings.Contains(said, "192.0.2.100 n1") {
 		t.Errorf("the page is %s", said)
 	}
 	_, page = get(t, url+"?service=shop/back", func(*http.Request) {})
@@ -187,14 +187,14 @@ func TestPageShowsChanges(t *testing.T) {
 		}
 		t.Fatalf("no update of %s contains %s: %v", id, want, lines.Err())
 	}
-	until("addresses", "192.0.2.100 default/web n1")
+	until("services", "192.0.2.100 n1 ARP")
 	api.EditAnnouncementSlice("n1-0", func(s *v1beta1.AnnouncementSlice) { s.Announcements = s.Announcements[1:] })
 	api.EditAnnouncementSlice("n2-0", func(s *v1beta1.AnnouncementSlice) {
 		moved := s.Announcements[0]
 		moved.Name, moved.Address = "web", "192.0.2.100"
 		s.Announcements = append(s.Announcements, moved)
 	})
-	until("addresses", "192.0.2.100 default/web n2")
+	until("services", "192.0.2.100 n2 ARP")
 }
 
 func TestLivePageReadsTheSamePartsAsASavedOne(t *testing.T) {
@@ -301,7 +301,8 @@ func TestSavedPageLoadsNoOtherFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if page := string(text); !strings.Contains(plain(page), "192.0.2.100 default/web n1") || regexp.MustCompile(`(?i)(src|href)=|<script|url\(`).MatchString(page) || strings.Contains(page, "hunter2") {
+		page, otherFile := string(text), regexp.MustCompile(`(?i)src=|href="[^#]|<script|url\(`)
+		if !strings.Contains(plain(page), "192.0.2.100 n1 ARP") || otherFile.MatchString(page) || strings.Contains(page, "hunter2") {
 			t.Errorf("the page is\n%s", page)
 		}
 	})

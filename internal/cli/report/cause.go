@@ -114,26 +114,34 @@ func commonMessage(all []Finding) string {
 	}
 }
 
-// names returns who suffers, or else the objects that have the problem. It is empty if Object says it.
-func (c Cause) names() string {
-	total, prefix := len(c.objects), ""
+// Concerned are the Services that suffer from a Cause, or else the objects that have its problem.
+type Concerned struct {
+	Before, After string // the words around the names
+	Names         []string
+	AreServices   bool
+}
+
+// Concerned has no names if Object says whom the Cause concerns.
+func (c Cause) Concerned() Concerned {
+	out, total := Concerned{Names: c.Affected, AreServices: c.Services > 0 || c.Service() != ""}, len(c.objects)
 	switch {
 	case c.Services > 0 && c.Service() == "":
-		total, prefix = c.Services, "affects "
+		total, out.Before = c.Services, "affects "
 	case total == 1:
-		return ""
+		return Concerned{}
 	}
-	text := prefix + strings.Join(c.Affected, ", ")
 	if more := total - len(c.Affected); more > 0 {
-		text += fmt.Sprintf(" and %s more", thousands(more))
+		out.After = fmt.Sprintf(" and %s more", thousands(more))
 	}
-	return text
+	return out
 }
+
+func (c Concerned) String() string { return c.Before + strings.Join(c.Names, ", ") + c.After }
 
 // Details returns lines with when the Cause began, who suffers, and what to do.
 func (c Cause) Details(now time.Time) (lines []string) {
 	line := Since(now, c.Since)
-	if names := c.names(); names != "" {
+	if names := c.Concerned().String(); names != "" {
 		lines, line = append(lines, strings.TrimPrefix(line+": "+names, ": ")), ""
 	}
 	if c.Remedy != "" {

@@ -238,8 +238,8 @@ func TestCauseOnSeveralNodesCountsServicesAndNotNodes(t *testing.T) {
 		down := metav1.Condition{Type: v1beta1.SpeakerServicePathHealthy, Status: metav1.ConditionFalse}
 		meta.SetStatusCondition(&s.Speakers[i].Status.Conditions, down)
 	}
-	if c := StatusOf(s).Causes[0]; c.Object != "2 Speakers" || c.names() != "affects default/web" {
-		t.Errorf("%s: %s", c.Object, c.names())
+	if c := StatusOf(s).Causes[0]; c.Object != "2 Speakers" || c.Concerned().String() != "affects default/web" {
+		t.Errorf("%s: %s", c.Object, c.Concerned().String())
 	}
 }
 

@@ -79,7 +79,8 @@ func (f Finding) Service() string {
 	return f.object.key()
 }
 
-func (f Finding) isNote() bool { return f.Severity == SeverityNote }
+func (f Finding) isError() bool { return f.Severity == SeverityError }
+func (f Finding) isNote() bool  { return f.Severity == SeverityNote }
 
 func (f Finding) Tone() Tone {
 	return [...]Tone{Bad, Warn, Plain}[f.rank()]

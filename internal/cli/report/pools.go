@@ -111,17 +111,22 @@ func bar(percent int) string {
 	return strings.Repeat("#", full) + strings.Repeat(".", length-full)
 }
 
+// Source says which addresses the pool has, with a separator between the entries of lists.
+func (p Pool) Source(separator string) string {
+	switch {
+	case p.DHCP:
+		return "DHCP"
+	case p.PortsOnNodes != nil:
+		return "those of nodes, ports " + strings.Join(p.PortsOnNodes, separator)
+	}
+	return strings.Join(p.Addresses, separator)
+}
+
 // PoolTable returns a table with a row for each family of each pool.
 func PoolTable(pools []Pool) Table {
 	t := Table{Head: []string{"POOL", "FAMILY", "USE", "ASSIGNED", "AVAILABLE", "TOTAL", "OUTSIDE", "STATE", "ADDRESSES", "MESSAGE"}, Wide: 2}
 	for _, p := range pools {
-		state, ranges := Cell{p.State, p.tone}, strings.Join(p.Addresses, ",")
-		if p.DHCP {
-			ranges = "DHCP"
-		}
-		if p.PortsOnNodes != nil {
-			ranges = "those of nodes, ports " + strings.Join(p.PortsOnNodes, ",")
-		}
+		state, ranges := Cell{p.State, p.tone}, p.Source(",")
 		if len(p.Families) == 0 {
 			t.add(p.Name, "", "", "", "", "", "", state, ranges, p.Message)
 		}

@@ -79,6 +79,7 @@ func (c *counter) count(svc *corev1.Service) {
 	}
 	if announced > 0 && announced == len(held) && (!c.unread || len(held.From(service.OnNode)) == len(held)) {
 		c.Services.Announced++
+		c.reached[name] = reached == len(held)
 	}
 	if reached > 0 && reached == len(held) {
 		c.Services.Reached++

@@ -53,12 +53,13 @@ type Speaker struct {
 	Established int      `json:"established"`
 	Addresses   int      `json:"addresses"` // that it announces, or would announce without --observe
 
-	fromPod   bool      // only the state of its pod is known
-	silent    bool      // its service proxy does not answer
-	since     time.Time // when its State began, if this is known
-	pathSince time.Time // when its ServicePath did
-	measured  []Finding // its Problems, and notes
-	nodeDown  bool      // the kubelet does not report that the Node is ready
+	subnets   []netip.Prefix // of its interfaces
+	fromPod   bool           // only the state of its pod is known
+	silent    bool           // its service proxy does not answer
+	since     time.Time      // when its State began, if this is known
+	pathSince time.Time      // when its ServicePath did
+	measured  []Finding      // its Problems, and notes
+	nodeDown  bool           // the kubelet does not report that the Node is ready
 }
 
 func (sp Speaker) object() object { return object{kind: problem.KindSpeaker, name: sp.Node} }
@@ -184,6 +185,7 @@ func speakerOf(sp *v1beta1.Speaker) Speaker {
 	}
 	for _, i := range sp.Status.Interfaces {
 		out.Interfaces = append(out.Interfaces, i.Name)
+		out.subnets = append(out.subnets, reports.Subnets(i)...)
 	}
 	slices.Sort(out.Interfaces) // their order in the status depends on when they were created
 	for _, session := range sp.Status.Sessions {
@@ -211,7 +213,9 @@ func nodesWithoutSpeaker(s *Snapshot) map[string]bool {
 }
 
 func SpeakerTable(all []Speaker) Table {
-	t := Table{Head: []string{"NODE", "STATE", "MEMBERS", "SERVICE PATH", "INTERFACES", "ADDRESSES", "BGP", "VERSION", "PROBLEMS", "MESSAGE"}, Wide: 2}
+	t := Table{Wide: 3, Head: []string{
+		"NODE", "STATE", "MEMBERS", "SERVICE PATH", "INTERFACES", "ADDRESSES", "BGP", "VERSION", "PROBLEMS", "STEERING", "MESSAGE",
+	}}
 	for _, sp := range all {
 		state := Cell{sp.State, Good}
 		switch {
@@ -252,7 +256,10 @@ func SpeakerTable(all []Speaker) Table {
 				sessions.Tone = Warn
 			}
 		}
-		t.add(sp.Node, state, members, path, strings.Join(sp.Interfaces, ","), addresses, sessions, sp.Version, strings.Join(slices.Sorted(maps.Keys(sp.Problems)), ","), sp.Message)
+		problems := strings.Join(slices.Sorted(maps.Keys(sp.Problems)), ",")
+		steering := cmp.Or(sp.steering().Reason, string(sp.steering().State))
+		t.add(sp.Node, state, members, path, strings.Join(sp.Interfaces, ","), addresses, sessions, sp.Version,
+			problems, steering, sp.Message)
 	}
 	return t
 }

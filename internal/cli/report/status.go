@@ -2,9 +2,11 @@ package report
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"heraldlb.io/herald/internal/problem"
+	"heraldlb.io/herald/internal/text"
 )
 
 // Status is the state of Herald and of the Services that it serves.
@@ -24,6 +26,7 @@ type Status struct {
 
 	waiting []Finding       // the problems of Services that follow from their addresses
 	down    map[string]bool // the Services that clients cannot reach at all
+	reached map[string]bool // for each announced Service, whether other nodes reach all its addresses
 	peers   []Session
 	only    string // the namespace of the Services; empty for all
 }
@@ -73,7 +76,10 @@ func StatusOf(s *Snapshot) Status {
 
 // state returns a Status without the findings.
 func state(s *Snapshot) Status {
-	st := Status{Cluster: s.Cluster, Controllers: controllers(s), Speakers: Speakers(s), Pools: Pools(s), Unread: s.Unread, down: map[string]bool{}, peers: Peers(s), only: s.only}
+	st := Status{
+		Cluster: s.Cluster, Controllers: controllers(s), Speakers: Speakers(s), Pools: Pools(s), Unread: s.Unread,
+		down: map[string]bool{}, reached: map[string]bool{}, peers: Peers(s), only: s.only,
+	}
 	st.countServices(s)
 	for _, p := range st.peers {
 		if p.State != "Disabled" {
@@ -148,6 +154,12 @@ func (st Status) Summary() [][]Cell {
 		tone = Warn
 	}
 	add("Services", services, tone, "")
+	if names := st.unchecked(); len(names) > 0 && st.Verdict.Tone == Good {
+		add("Not checked", text.First(names, maxAffected)+" (heraldctl test says why)", Plain, "")
+	}
+	if survival := Survival(st.Speakers); survival.Text != "" {
+		add(Connections, survival.Text, survival.Tone, InputSpeakers)
+	}
 
 	if n := st.Sessions; n.Total > 0 {
 		tone = Good
@@ -170,4 +182,9 @@ func (st Status) Summary() [][]Cell {
 		add("Pools", fmt.Sprintf("%d, %d with addresses for new Services", len(st.Pools), free), tone, InputConfiguration)
 	}
 	return t.Rows
+}
+
+// unchecked returns the announced Services for which no reachability check has succeeded, sorted.
+func (st Status) unchecked() []string {
+	return keep(slices.Sorted(maps.Keys(st.reached)), func(name string) bool { return !st.reached[name] })
 }

@@ -27,8 +27,8 @@ func verdictOf(st *Status) Verdict {
 		}
 	}
 	total, unannounced := st.Services.Total, isUnread(st.Unread, InputAnnouncements)
-	partly := st.sufferingFrom(func(c Cause) bool { return c.Severity == SeverityError })
-	bypassed := st.sufferingFrom(func(c Cause) bool { return c.Reason == string(v1beta1.AttemptRouterDrops) })
+	partly := len(st.sufferingFrom(Cause.isError))
+	bypassed := len(st.sufferingFrom(func(c Cause) bool { return c.Reason == string(v1beta1.AttemptRouterDrops) }))
 	v := Verdict{Text: "All " + services(total) + " are reachable", Tone: Good}
 	switch {
 	case st.Absent:
@@ -52,13 +52,10 @@ func verdictOf(st *Status) Verdict {
 		v.Text = "There are no Services of type LoadBalancer"
 	case unannounced: // speakers write no status objects
 		v.Text = services(total) + " with addresses"
-	case st.Services.Reached < total: // nobody could try the others
+	case st.Services.Reached < total: // the summary names those that nobody has checked
 		v.Text = "All " + services(total) + " are announced"
 		if total == 1 {
 			v.Text = "The only Service is announced"
-		}
-		if n := st.Services.Reached; n > 0 {
-			v.Text += fmt.Sprintf(", and %s of them reached", thousands(n))
 		}
 	case total == 1:
 		v.Text = "The only Service is reachable"
@@ -73,8 +70,8 @@ func verdictOf(st *Status) Verdict {
 	return v
 }
 
-// sufferingFrom counts the Services that suffer from some causes, but that clients can still reach.
-func (st *Status) sufferingFrom(counts func(Cause) bool) int {
+// sufferingFrom returns the Services that suffer from some causes, but that clients can still reach.
+func (st *Status) sufferingFrom(counts func(Cause) bool) map[string]bool {
 	impaired := map[string]bool{}
 	for _, c := range keep(st.Causes, counts) {
 		for _, name := range c.services {
@@ -83,7 +80,7 @@ func (st *Status) sufferingFrom(counts func(Cause) bool) int {
 			}
 		}
 	}
-	return len(impaired)
+	return impaired
 }
 
 // unreachable returns the Verdict if clients cannot reach some Services.

@@ -14,12 +14,11 @@ import (
 	"strings"
 	"time"
 
-	"heraldlb.io/herald/internal/text"
-
 	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cli/report"
+	"heraldlb.io/herald/internal/text"
 )
 
 //go:embed page.html style.css live.js
@@ -30,7 +29,7 @@ const (
 	maxPerNode   = 12               // addresses of a node
 	maxRows      = 200              // rows of a list; the search finds the others
 	maxCauses    = 50               // those from which most Services suffer
-	newFor       = 10 * time.Second // how long a new announcement is marked
+	newFor       = 10 * time.Second // how long a change is marked
 	eventHistory = time.Hour
 )
 
@@ -39,7 +38,7 @@ type View struct {
 	Address string // whose Services to explain
 	Service string // to explain, NAMESPACE/NAME
 	Node    string // whose removal to simulate
-	Search  string // part of an address, Service or node
+	Search  string // part of the name of a Service, a host or a node, or of an address
 }
 
 func viewOf(query url.Values) View {
@@ -65,15 +64,15 @@ type content struct {
 	Now   time.Time
 	Style template.CSS // for a page in a single file
 
-	Status    report.Status
-	Unread    []report.Unread // parts with the same cause together
-	Nodes     []node
-	Short     bool // the addresses of nodes are omitted
-	Routers   []router
-	Chart     *chart // nil if there are too few or too many nodes
-	Addresses []row
-	More      int // omitted addresses
-	Events    []report.Event
+	Status   report.Status
+	Unread   []report.Unread // parts with the same cause together
+	Nodes    []node
+	Short    bool // the addresses of nodes are omitted
+	Routers  []router
+	Chart    *chart // nil if there are too few or too many nodes
+	Services []row
+	More     int // omitted Services
+	Events   []report.Event
 
 	Explained []report.Explanation
 	Movable   bool // nodes announce the selected address by ARP or NDP
@@ -81,43 +80,6 @@ type content struct {
 	Gone      *report.Simulation
 
 	Unpredictable string // why Gone is nil for the selected node
-}
-
-// row is an address with all nodes that announce it in the same way.
-type row struct {
-	report.Announcement
-	Nodes []string
-}
-
-// Where returns the first nodes, and the number of others.
-func (r row) Where() string { return text.First(r.Nodes, 3) }
-
-// add adds an announcement to the addresses. If it differs from the previous one only in the node, they share a row.
-func (c *content) add(a report.Announcement) {
-	if i := len(c.Addresses) - 1; i >= 0 && a.Role == v1beta1.RoleOwner {
-		if last := &c.Addresses[i]; last.Address == a.Address && last.Service == a.Service && last.Role == a.Role && last.Protocol == a.Protocol && slices.Equal(last.Via, a.Via) {
-			last.Nodes = append(last.Nodes, a.Node)
-			if a.Since.After(last.Since) {
-				last.Since = a.Since
-			}
-			return
-		}
-	}
-	c.Addresses = append(c.Addresses, row{a, []string{a.Node}})
-}
-
-// addWaiting adds the Services with a problem that no speaker reports, such as those that wait for an address.
-func (c *content) addWaiting(all []report.Announcement, search string) {
-	listed := map[string]bool{}
-	for _, a := range all {
-		listed[a.Service] = true
-	}
-	for _, f := range c.Status.Findings {
-		if name := f.Service(); name != "" && !listed[name] && matches(search, name) {
-			c.add(report.Announcement{Service: name, Role: v1beta1.RoleNone, Message: f.Message, Since: f.Since})
-			listed[name] = true
-		}
-	}
 }
 
 type node struct {
@@ -174,12 +136,10 @@ func healthy(known bool) string {
 func contentOf(s *report.Snapshot, v View) content {
 	c := content{View: v, Now: s.Now, Status: report.StatusOf(s)}
 	c.Unread = report.Together(c.Status.Unread)
-	all := report.WithNodes(s, report.Filter{})
+	c.Services, c.More = rowsOf(report.ListServices(s, c.Status), v.Search)
 	owns, routes := map[string][]report.Announcement{}, map[string]int{}
-	search := strings.ToLower(v.Search)
-	c.addWaiting(all, search)
 	var announced []report.Announcement // of the selected address
-	for _, a := range all {
+	for _, a := range report.Announcements(s, report.Filter{}) {
 		switch {
 		case a.Role != v1beta1.RoleOwner:
 		case a.Protocol == v1beta1.ProtocolL2:
@@ -187,25 +147,17 @@ func contentOf(s *report.Snapshot, v View) content {
 		case a.Protocol == v1beta1.ProtocolBGP:
 			routes[a.Node]++
 		}
-		if matches(search, a.Address, a.Service, a.Node) {
-			c.add(a)
-		}
 		if a.Address == v.Address {
 			announced = append(announced, a)
 		}
-	}
-	if c.More = len(c.Addresses) - maxRows; c.More > 0 {
-		c.Addresses = c.Addresses[:maxRows]
 	}
 	sessions := report.Peers(s)
 	known := c.Status.Known()
 	c.Routers = routersOf(sessions, known)
 	c.Short = len(c.Status.Speakers) > maxNodes
 	for _, sp := range c.Status.Speakers {
-		n := node{Speaker: sp, Owns: owns[sp.Node], Routes: routes[sp.Node], known: known}
-		if n.More = len(n.Owns) - maxPerNode; n.More > 0 {
-			n.Owns = n.Owns[:maxPerNode]
-		}
+		n := node{Speaker: sp, Routes: routes[sp.Node], known: known}
+		n.Owns, n.More = firstOf(owns[sp.Node], maxPerNode)
 		for _, session := range sessions {
 			if session.Node == sp.Node {
 				n.Sessions = append(n.Sessions, session)
@@ -234,11 +186,6 @@ func contentOf(s *report.Snapshot, v View) content {
 		}
 	}
 	return c
-}
-
-// matches reports whether one of the texts contains what the user searches, which is in lower case.
-func matches(search string, texts ...string) bool {
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(strings.ToLower(text), search) })
 }
 
 // explain adds explanations of the selected Service or of those with the selected address, and the events about them.
@@ -275,8 +222,8 @@ func routersOf(sessions []report.Session, known bool) (out []router) {
 	return out
 }
 
-// New reports whether an announcement is new.
-func (c content) New(a report.Announcement) bool { return c.Now.Sub(a.Since) < newFor }
+// New reports whether something has only just begun.
+func (c content) New(since time.Time) bool { return c.Now.Sub(since) < newFor }
 
 // When formats a time, with the date unless it is today. It returns nothing for the zero time.
 func (c content) When(t time.Time) string {
@@ -291,12 +238,13 @@ func (c content) When(t time.Time) string {
 }
 
 // sections are the IDs of the parts of the page that are updated separately. Their templates have the same names.
-var sections = []string{"connection", "verdict", "causes", "summary", "chart", "detail", "nodes", "routers", "addresses", "pools", "events"}
+var sections = []string{"connection", "verdict", "causes", "summary", "chart", "detail", "nodes", "routers", "services", "pools", "events"}
 
 var page = template.Must(template.New("page.html").Funcs(template.FuncMap{
 	"sentence": report.Sentence,
 	"count":    func(n any, thing string) string { return report.Count(int(reflect.ValueOf(n).Int()), thing) },
 	"join":     func(all []string) string { return strings.Join(all, ", ") },
+	"first":    text.First,
 	"tone":     func(t report.Tone) string { return []string{"", "good", "warn", "bad"}[t] },
 	"either":   func(x, y string) string { return cmp.Or(x, y) },
 	"dict": func(pairs ...any) map[string]any {
@@ -326,8 +274,13 @@ func (c content) Title() string {
 }
 
 // Blind reports whether the API server does not answer, so that the page shows an earlier state.
-func (c content) Blind() bool {
-	return slices.ContainsFunc(c.Status.Unread, func(u report.Unread) bool { return u.What == report.Everything })
+func (c content) Blind() bool { return c.unread(report.Everything) }
+
+// ServicesUnread reports whether there can be Services although the table is empty.
+func (c content) ServicesUnread() bool { return c.unread(report.InputServices) }
+
+func (c content) unread(what report.Input) bool {
+	return slices.ContainsFunc(c.Status.Unread, func(u report.Unread) bool { return u.What == what })
 }
 
 // Since returns when something began, and how long ago.

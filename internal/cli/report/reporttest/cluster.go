@@ -26,6 +26,8 @@ func LargeCluster(now time.Time) *report.Snapshot {
 		sp := v1beta1.Speaker{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: v1beta1.SpeakerStatus{
 			Conditions: []metav1.Condition{{Type: v1beta1.SpeakerReady, Status: metav1.ConditionTrue}},
 			Gossip:     v1beta1.GossipStatus{Majority: true},
+			Features:   &v1beta1.Features{Steering: v1beta1.Feature{State: v1beta1.FeatureActive}},
+			Interfaces: []v1beta1.SpeakerInterface{{Name: "eth0", Subnets: []string{"10.16.0.0/12"}}},
 			Sessions: []v1beta1.BGPSession{
 				{Peer: "core-1", State: "Established", Since: at(24 * time.Hour)},
 				{Peer: "core-2", State: "Idle", Since: at(10 * time.Minute), LastError: "connection refused"},
