@@ -133,11 +133,11 @@ spec:
             type: string
           attempts:
             description: |-
-              attempts are the addresses that other nodes announce and that this node tries as a client on its network would,
+              attempts are the addresses that other nodes announce and that this node checks as a client on its network would,
               sorted by address and Service. Each one is in only one slice of a node.
             items:
-              description: Attempt is what a node found when it tried an address of
-                a Service.
+              description: Attempt is what a node found when it checked an address
+                of a Service.
               properties:
                 address:
                   description: address of the Service.
@@ -159,8 +159,8 @@ spec:
                 reason:
                   description: |-
                     reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
-                    or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
-                    the Service has ports that were not tried. For "Reached": "RouterDrops" if answers bypass the router, and it
+                    or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was checked answers, and
+                    the Service has ports that were not checked. For "Reached": "RouterDrops" if replies bypass the router, and it
                     drops the next packet of each connection. Later versions may add reasons.
                   maxLength: 64
                   type: string
@@ -171,15 +171,15 @@ spec:
                   type: string
                 result:
                   description: |-
-                    result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
+                    result of the last checks. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
                     "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-                    somebody does, and no port was tried, or the reason says more. "Skipped": the node cannot try the address. Later
+                    somebody does, and no port was checked, or the reason says more. "Skipped": the node cannot check the address. Later
                     versions may add results.
                   maxLength: 64
                   type: string
                 router:
                   description: |-
-                    router is the address of the BGP peer through which the node tries the address. Omitted if the node sends its
+                    router is the address of the BGP peer through which the node checks the address. Omitted if the node sends its
                     packets directly to the owner.
                   maxLength: 64
                   type: string
@@ -189,8 +189,8 @@ spec:
                   format: date-time
                   type: string
                 subnet:
-                  description: subnet from which the node tries the address. The result
-                    stands for clients in it.
+                  description: subnet from which the node checks the address. The
+                    result stands for clients in it.
                   maxLength: 64
                   type: string
               required:
@@ -704,9 +704,9 @@ spec:
               returnPath:
                 default: Symmetric
                 description: |-
-                  returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
+                  returnPath controls on which path replies to requests from other networks leave. Symmetric: by the interface and the
                   router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-                  purpose. Unless the return path of the speakers is turned on, all answers are routed.
+                  purpose. Unless the return path of the speakers is turned on, all replies are routed.
                 enum:
                 - Symmetric
                 - Routed
@@ -2630,9 +2630,9 @@ spec:
               returnPath:
                 default: Symmetric
                 description: |-
-                  returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
+                  returnPath controls on which path replies to requests from other networks leave. Symmetric: by the interface and the
                   router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-                  purpose. Unless the return path of the speakers is turned on, all answers are routed.
+                  purpose. Unless the return path of the speakers is turned on, all replies are routed.
                 enum:
                 - Symmetric
                 - Routed
@@ -3148,8 +3148,7 @@ spec:
                       further addresses, and gives up those with distribution AllNodes.
                     type: boolean
                   returnPath:
-                    description: 'returnPath: answers leave by the way that the requests
-                      came.'
+                    description: 'returnPath: replies take the path of their requests.'
                     properties:
                       message:
                         description: message explains the reason.
@@ -3390,11 +3389,11 @@ spec:
                   what it would announce, and announces nothing.'
                 type: boolean
               returnPath:
-                description: returnPath says by which way answers to clients in other
+                description: returnPath says on which path replies to clients in other
                   networks leave the node. Omitted if there is only one.
                 properties:
                   interfaces:
-                    description: interfaces by which answers can leave. Each leaves
+                    description: interfaces by which replies can leave. Each leaves
                       by the interface and the router by which its request came.
                     items:
                       type: string
@@ -3402,7 +3401,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   problem:
-                    description: problem is why answers follow the node's routes instead.
+                    description: problem is why replies follow the node's routes instead.
                       Omitted if they do not.
                     maxLength: 1024
                     type: string

@@ -77,14 +77,17 @@ func parseOptions(args []string) (o options, err error) {
 	grace := flags.Duration("restart-grace", gossip.DefaultRestartGrace, "how long a node keeps its addresses while its speaker or kube-proxy is away, for example during an upgrade. All speakers must use the same value")
 	detection := flags.String("failure-detection", "fast", "how soon a silent node is declared dead: fast (about 0.3 s), default (about 2 s) or wan (about 10 s). All speakers must use the same value")
 	pathHealth := flags.String("service-path-health", "auto", "how to check that this node forwards traffic to pods: auto (ask kube-proxy on port 10256, once something listens there), off, or a `URL` that returns 200")
-	pace := flags.Int("layer2-packets-per-second", layer2.DefaultPacketsPerSecond, "maximum number of announcements and probes per second on each interface")
+	pace := flags.Int("layer2-packets-per-second", layer2.DefaultPacketsPerSecond,
+		"maximum number of announcements and ARP probes per second on each interface")
 	refresh := flags.Duration("layer2-refresh", layer2.DefaultRefresh, "how often to repeat the announcement of an unchanged address")
-	probe := flags.Bool("layer2-probe", true, "before announcing an address for the first time, probe whether another host uses it. Disable this where a router answers for every address")
+	probe := flags.Bool("layer2-probe", true, "before announcing an address for the first time, send ARP or NDP probes "+
+		"for another host that uses it. Disable this where a router answers for every address")
 	speakBGP := flags.Bool("bgp", true, "open BGP sessions with the BGPPeers of this node. If false, the speaker opens none and reads no Secret except the gossip key")
 	drainDelay := flags.Duration("drain-delay", 3*time.Second, "how long a drained node gives routers to switch to other nodes before it withdraws its BGP routes")
 	prefixLimit := flags.Int("bgp-prefix-limit", bgp.DefaultPrefixLimit, "how many prefixes per address family a router may send before its session is closed for a minute; 0: no limit. Herald uses none of them, but each takes up to 1 KB of memory")
 	pings := flags.Bool("answer-ping", true, "answer pings to the Service addresses that this node announces; its kernel does not know them")
-	tries := flags.Bool("try-addresses", true, "try the Service addresses that other nodes announce as a client would, and report those that do not answer. Each attempt opens a few TCP connections halfway")
+	tries := flags.Bool("try-addresses", true, "run reachability checks: connect to the addresses that other nodes announce, "+
+		"and report those that do not answer. Each check opens a few TCP connections halfway")
 	steeringSocket := flags.String("steering-socket", "", "`file` of the Unix socket of `speaker steer`, which distributes connections to all nodes. Empty: each node serves the connections that reach it")
 	observe := flags.Bool("observe", false, "only report, in Herald's own objects, what would be announced: take part in the election, but answer no ARP or NDP and open no BGP session. All speakers must use the same value")
 	if err := flags.Parse(args); err != nil {
@@ -123,7 +126,7 @@ func parseOptions(args []string) (o options, err error) {
 }
 
 // run starts the parts of the speaker in the order in which they need each other: the probes and the driver for ARP and NDP, the cluster's state, the
-// gossip ring, and then the loop with its other drivers.
+// gossip cluster, and then the loop with its other drivers.
 func run(ctx context.Context) error {
 	o, err := parseOptions(os.Args[1:])
 	if err != nil {
@@ -216,7 +219,7 @@ func (p *process) serveProbes() {
 
 // readCluster reads the state of the cluster, and returns the address at which this node listens for gossip.
 func (p *process) readCluster(ctx context.Context) (netip.AddrPort, error) {
-	notJoined := errors.New("announce: not announcing until the gossip ring is joined") // if ready, a rolling update would go on with the next node
+	notJoined := errors.New("announce: not announcing until the gossip cluster is joined") // if ready, a rolling update would go on with the next node
 	p.ready.set(func() error { return cmp.Or(p.cluster.Ready(), notJoined) }, p.layer2.Ready)
 	if err := p.cluster.Read(ctx); err != nil {
 		return netip.AddrPort{}, err
@@ -231,7 +234,7 @@ func (p *process) readCluster(ctx context.Context) (netip.AddrPort, error) {
 	})
 }
 
-// join starts to look for the gossip ring, and to check this node's service proxy for the other members.
+// join starts to look for the gossip cluster, and to check this node's service proxy for the other members.
 func (p *process) join(ctx context.Context, addr netip.AddrPort) *gossip.Ring {
 	p.running.Go(func() {
 		if err := p.cluster.GossipMoved(ctx, p.bind, addr); err != nil {

@@ -28,7 +28,7 @@ func steer(ctx context.Context) error {
 	flags := cmdline.New("speaker steer", "Distributes connections to all nodes, as the speaker in the same pod says.")
 	socket := flags.String("steering-socket", "/run/herald/steering.sock", "`file` of the Unix socket to listen on")
 	steers := flags.Bool("steer-connections", true, "pass packets to the nodes that serve their connections. If false, each node serves what reaches it")
-	returns := flags.Bool("return-path", true, "send answers back by the way that the requests came. If false, they follow the routes of the node")
+	returns := flags.Bool("return-path", true, "send replies back on the path of their requests. If false, they follow the routes of the node")
 	health := flags.String("health-bind", "", "`address:port` of /healthz, for a liveness probe. Empty: none")
 	if err := flags.Parse(os.Args[2:]); err != nil {
 		return err

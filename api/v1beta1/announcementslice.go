@@ -36,7 +36,7 @@ type AnnouncementSlice struct {
 	// +optional
 	Announcements []Announcement `json:"announcements,omitempty"`
 
-	// attempts are the addresses that other nodes announce and that this node tries as a client on its network would,
+	// attempts are the addresses that other nodes announce and that this node checks as a client on its network would,
 	// sorted by address and Service. Each one is in only one slice of a node.
 	//
 	// +kubebuilder:validation:MaxItems=500
@@ -45,7 +45,7 @@ type AnnouncementSlice struct {
 	Attempts []Attempt `json:"attempts,omitempty"`
 }
 
-// Attempt is what a node found when it tried an address of a Service.
+// Attempt is what a node found when it checked an address of a Service.
 type Attempt struct {
 	// namespace of the Service.
 	//
@@ -67,30 +67,30 @@ type Attempt struct {
 	// +optional
 	Port int32 `json:"port,omitempty"`
 
-	// subnet from which the node tries the address. The result stands for clients in it.
+	// subnet from which the node checks the address. The result stands for clients in it.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Subnet string `json:"subnet,omitempty"`
 
-	// router is the address of the BGP peer through which the node tries the address. Omitted if the node sends its
+	// router is the address of the BGP peer through which the node checks the address. Omitted if the node sends its
 	// packets directly to the owner.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Router string `json:"router,omitempty"`
 
-	// result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
+	// result of the last checks. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
 	// "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-	// somebody does, and no port was tried, or the reason says more. "Skipped": the node cannot try the address. Later
+	// somebody does, and no port was checked, or the reason says more. "Skipped": the node cannot check the address. Later
 	// versions may add results.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	Result AttemptResult `json:"result"`
 
 	// reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
-	// or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
-	// the Service has ports that were not tried. For "Reached": "RouterDrops" if answers bypass the router, and it
+	// or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was checked answers, and
+	// the Service has ports that were not checked. For "Reached": "RouterDrops" if replies bypass the router, and it
 	// drops the next packet of each connection. Later versions may add reasons.
 	//
 	// +kubebuilder:validation:MaxLength=64
@@ -140,7 +140,7 @@ const (
 // tried. It is no result of its own, because earlier versions take results that they do not know for faults.
 const AttemptPortsLeft AttemptReason = "PortsLeft"
 
-// AttemptRouterDrops is a reason of ResultReached: answers to clients in the node's subnet bypass the router, and its
+// AttemptRouterDrops is a reason of ResultReached: replies to clients in the node's subnet bypass the router, and its
 // stateful firewall drops their next packet. It is no fault, because that subnet may have no clients.
 const AttemptRouterDrops AttemptReason = "RouterDrops"
 

@@ -8,7 +8,7 @@ type Features struct {
 	// egress: pods of the node connect to the outside with the addresses of their Services.
 	Egress Feature `json:"egress"`
 
-	// returnPath: answers leave by the way that the requests came.
+	// returnPath: replies take the path of their requests.
 	ReturnPath Feature `json:"returnPath"`
 
 	// outdated: the container does not answer, and its rules expire soon or lack a change. The node gets no
@@ -64,7 +64,7 @@ const (
 	ReasonLoopbackBlocked        = "LoopbackBlocked"        // a firewall drops packets on the loopback interface
 	ReasonSourceFiltered         = "SourceFiltered"         // the network drops packets with the source address of a client
 	ReasonPacketsRewritten       = "PacketsRewritten"       // the network changes the ports of packets between nodes
-	ReasonPeerNotAnswering       = "PeerNotAnswering"       // steering is active, but probes to some nodes are lost
+	ReasonPeerNotAnswering       = "PeerNotAnswering"       // steering is active, but test packets to some nodes are lost
 	ReasonAddressNotUsable       = "AddressNotUsable"       // no pod of the node can use the address of its Service
 	ReasonPacketFilterNotChanged = "PacketFilterNotChanged" // any other error
 )

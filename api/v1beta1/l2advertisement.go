@@ -106,9 +106,9 @@ type L2AdvertisementSpec struct {
 	// +optional
 	FollowPods *bool `json:"followPods,omitempty"`
 
-	// returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
+	// returnPath controls on which path replies to requests from other networks leave. Symmetric: by the interface and the
 	// router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-	// purpose. Unless the return path of the speakers is turned on, all answers are routed.
+	// purpose. Unless the return path of the speakers is turned on, all replies are routed.
 	//
 	// +kubebuilder:default=Symmetric
 	// +optional
@@ -126,7 +126,7 @@ const (
 	DistributionAllNodes  Distribution = "AllNodes"
 )
 
-// ReturnPath controls by which way answers leave.
+// ReturnPath controls on which path replies leave.
 //
 // +kubebuilder:validation:Enum=Symmetric;Routed
 type ReturnPath string

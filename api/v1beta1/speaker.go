@@ -44,7 +44,7 @@ const (
 	// SpeakerNotSteering: the node serves only what reaches it, although an advertisement has all nodes serve its addresses, or
 	// because its steering container does not answer. Omitted otherwise.
 	SpeakerNotSteering = "NotSteering"
-	// SpeakerReturnPathLost: answers follow the node's routes, because the return path has failed on it. Omitted otherwise.
+	// SpeakerReturnPathLost: replies follow the node's routes, because the return path has failed on it. Omitted otherwise.
 	SpeakerReturnPathLost = "ReturnPathLost"
 	// SpeakerConntrackFull: the node's kernel drops new connections, because its connection tracking table is full. Omitted otherwise.
 	SpeakerConntrackFull = "ConntrackFull"
@@ -185,7 +185,7 @@ type SpeakerStatus struct {
 	// +optional
 	Leases []LeaseReport `json:"leases,omitempty"`
 
-	// returnPath says by which way answers to clients in other networks leave the node. Omitted if there is only one.
+	// returnPath says on which path replies to clients in other networks leave the node. Omitted if there is only one.
 	//
 	// +optional
 	ReturnPath *ReturnPathStatus `json:"returnPath,omitempty"`
@@ -227,16 +227,16 @@ type ExternalIP struct {
 	OnInterface bool `json:"onInterface"`
 }
 
-// ReturnPathStatus says by which way answers to clients in other networks leave a node.
+// ReturnPathStatus says on which path replies to clients in other networks leave a node.
 type ReturnPathStatus struct {
-	// interfaces by which answers can leave. Each leaves by the interface and the router by which its request came.
+	// interfaces by which replies can leave. Each leaves by the interface and the router by which its request came.
 	//
 	// +kubebuilder:validation:MaxItems=256
 	// +listType=atomic
 	// +optional
 	Interfaces []string `json:"interfaces,omitempty"`
 
-	// problem is why answers follow the node's routes instead. Omitted if they do not.
+	// problem is why replies follow the node's routes instead. Omitted if they do not.
 	//
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional

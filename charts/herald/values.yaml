@@ -48,7 +48,7 @@ steering:
     limits: {memory: 256Mi}
 
 returnPath:
-  # On nodes with several networks, send answers back by the interface and the router by which the requests came. With `steering.enabled: false`, the steering container does only this.
+  # On nodes with several networks, send replies back by the interface and the router by which the requests came. With `steering.enabled: false`, the steering container does only this.
   enabled: false
 
 crds:
@@ -119,7 +119,7 @@ speaker:
 metrics:
   # Authentication for metrics: `none`, or `token` (over TLS, with a bearer token that the API server authorizes to get `/metrics`).
   auth: none
-  # Secret of type `kubernetes.io/tls` for metrics and probes. If empty, no TLS, or a self-signed certificate with `auth: token`.
+  # Secret of type `kubernetes.io/tls` for metrics and health probes. If empty, no TLS, or a self-signed certificate with `auth: token`.
   tlsSecret: ""
   # Add series for each Service and address.
   perService: false
@@ -139,9 +139,9 @@ monitoring:
   tlsConfig: {}
 
 networkPolicy:
-  # Create a NetworkPolicy that allows the controllers only connections for the API server, metrics and probes. NetworkPolicies do not apply to speakers, which use the host network.
+  # Create a NetworkPolicy that allows the controllers only connections for the API server, metrics and health probes. NetworkPolicies do not apply to speakers, which use the host network.
   enabled: false
-  # Clients that can read the controllers' metrics, as the `from` of a NetworkPolicy. If empty, all. Include the nodes if the network plugin does not always allow probes.
+  # Clients that can read the controllers' metrics, as the `from` of a NetworkPolicy. If empty, all. Include the nodes if the network plugin does not always allow health probes.
   metricsFrom: []
   # Ports of the API server: of its Service and of its endpoints. Keep 443, because controllers also connect to this port of pods to check whether a silent node is alive.
   apiServerPorts: [443, 6443]

@@ -121,11 +121,11 @@ spec:
             type: string
           attempts:
             description: |-
-              attempts are the addresses that other nodes announce and that this node tries as a client on its network would,
+              attempts are the addresses that other nodes announce and that this node checks as a client on its network would,
               sorted by address and Service. Each one is in only one slice of a node.
             items:
-              description: Attempt is what a node found when it tried an address of
-                a Service.
+              description: Attempt is what a node found when it checked an address
+                of a Service.
               properties:
                 address:
                   description: address of the Service.
@@ -147,8 +147,8 @@ spec:
                 reason:
                   description: |-
                     reason says more about some results. For "Skipped": "Owner", "NotAnnounced", "OtherNetwork", "NoRouter", "NoPort"
-                    or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was tried answers, and
-                    the Service has ports that were not tried. For "Reached": "RouterDrops" if answers bypass the router, and it
+                    or "Returned". For "Found": "PortsLeft" if the port refuses connections, no other one that was checked answers, and
+                    the Service has ports that were not checked. For "Reached": "RouterDrops" if replies bypass the router, and it
                     drops the next packet of each connection. Later versions may add reasons.
                   maxLength: 64
                   type: string
@@ -159,15 +159,15 @@ spec:
                   type: string
                 result:
                   description: |-
-                    result of the last attempts. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
+                    result of the last checks. "Reached": all connections were answered. "Partly": some were. "NoAnswer": none was.
                     "Refused": nobody listens at the port. "NotFound": nobody answers ARP or NDP requests for the address. "Found":
-                    somebody does, and no port was tried, or the reason says more. "Skipped": the node cannot try the address. Later
+                    somebody does, and no port was checked, or the reason says more. "Skipped": the node cannot check the address. Later
                     versions may add results.
                   maxLength: 64
                   type: string
                 router:
                   description: |-
-                    router is the address of the BGP peer through which the node tries the address. Omitted if the node sends its
+                    router is the address of the BGP peer through which the node checks the address. Omitted if the node sends its
                     packets directly to the owner.
                   maxLength: 64
                   type: string
@@ -177,8 +177,8 @@ spec:
                   format: date-time
                   type: string
                 subnet:
-                  description: subnet from which the node tries the address. The result
-                    stands for clients in it.
+                  description: subnet from which the node checks the address. The
+                    result stands for clients in it.
                   maxLength: 64
                   type: string
               required:

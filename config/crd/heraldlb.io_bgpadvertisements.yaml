@@ -301,9 +301,9 @@ spec:
               returnPath:
                 default: Symmetric
                 description: |-
-                  returnPath controls by which way answers to requests from other networks leave. Symmetric: by the interface and the
+                  returnPath controls on which path replies to requests from other networks leave. Symmetric: by the interface and the
                   router by which the request came. Routed: as the routes of the node say, for networks that are asymmetric on
-                  purpose. Unless the return path of the speakers is turned on, all answers are routed.
+                  purpose. Unless the return path of the speakers is turned on, all replies are routed.
                 enum:
                 - Symmetric
                 - Routed

@@ -256,8 +256,7 @@ spec:
                       further addresses, and gives up those with distribution AllNodes.
                     type: boolean
                   returnPath:
-                    description: 'returnPath: answers leave by the way that the requests
-                      came.'
+                    description: 'returnPath: replies take the path of their requests.'
                     properties:
                       message:
                         description: message explains the reason.
@@ -498,11 +497,11 @@ spec:
                   what it would announce, and announces nothing.'
                 type: boolean
               returnPath:
-                description: returnPath says by which way answers to clients in other
+                description: returnPath says on which path replies to clients in other
                   networks leave the node. Omitted if there is only one.
                 properties:
                   interfaces:
-                    description: interfaces by which answers can leave. Each leaves
+                    description: interfaces by which replies can leave. Each leaves
                       by the interface and the router by which its request came.
                     items:
                       type: string
@@ -510,7 +509,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   problem:
-                    description: problem is why answers follow the node's routes instead.
+                    description: problem is why replies follow the node's routes instead.
                       Omitted if they do not.
                     maxLength: 1024
                     type: string

@@ -1,4 +1,4 @@
-# Herald with a container that sends answers back by the way that the requests came, without steering. See docs/return-path.md.
+# Herald with a container that sends replies back on the path of their requests, without steering. See docs/return-path.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

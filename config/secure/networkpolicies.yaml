@@ -1,4 +1,4 @@
-# Controllers connect to the API server, on the port of its Service or its own. Clients read their metrics and probes. Policies do not apply
+# Controllers connect to the API server, on the port of its Service or its own. Clients read their metrics and health probes. Policies do not apply
 # to speakers, which use the host network: protect them with the nodes' firewall.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

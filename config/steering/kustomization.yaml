@@ -1,4 +1,4 @@
-# Herald with the return path: answers leave by the way that the requests came. See docs/return-path.md.
+# Herald with the return path: replies take the path of their requests. See docs/return-path.md.
 # `make manifests` renders it to manifests/herald-with-return-path.yaml and manifests/herald-steering.yaml.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -108,7 +108,7 @@ func TestOneNodeWithoutAFreeAddress(t *testing.T) {
 	s.says("status", true, "")
 	s.says("pools -o wide", true, "Available those of nodes")
 	s.says("explain testapp", true, "node n1 has the address")
-	s.says("test testapp", true, "not tried: announced from here")
+	s.says("test testapp", true, "not checked: announced from here")
 	s.says("announcements", true, "192.0.2.11 default/testapp n1 Owner")
 
 	second := app.Service{Name: "second", Type: "LoadBalancer", IPFamilyPolicy: "SingleStack"}

@@ -54,7 +54,7 @@ func (r rack) followsThePage() {
 	r.says("peers", "daemon n2 192.0.2.12 Established")
 	r.says("peers", "ip nht resolve-via-default")
 	r.says("explain testapp", "over 3 established sessions. Herald does not see whether a routing daemon")
-	r.says("test testapp", "not tried: no BGP session of this IP family with a router")
+	r.says("test testapp", "not checked: no BGP session of this IP family with a router")
 	r.upgradeKeepsRoutes()
 	r.drainLosesNothing("n1")
 }

@@ -69,7 +69,7 @@ func (l logHandler) Handle(_ context.Context, r slog.Record) error {
 func describeConnectError(err string) string {
 	switch {
 	case strings.HasSuffix(err, "timeout"): // hosts drop packets with a wrong TCP MD5 password
-		return "no answer: packets are dropped on the way, or the passwords of the two sides differ (" + err + ")"
+		return "no answer: packets are dropped on the path, or the passwords of the two sides differ (" + err + ")"
 	case strings.HasSuffix(err, "connection refused"):
 		return err + ": start BGP on the router, and add the nodes as neighbors"
 	}

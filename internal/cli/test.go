@@ -20,11 +20,11 @@ func (a *app) test() *cobra.Command {
 	var timeout time.Duration
 	cmd := a.printable(&cobra.Command{
 		Use:   "test [[NAMESPACE/]NAME | IP]...",
-		Short: "Try Services from each node, and show who reaches them",
-		Long: `Try Services from each node as a client on its network would, and show which nodes reach them.
-Without arguments, all Services are tried. Use it after an installation, an upgrade, or a change of firewalls.
+		Short: "Check Services from each node, and show who reaches them",
+		Long: `Check Services from each node as a client on its network would, and show which nodes reach them.
+Without arguments, all Services are checked. Use it after an installation, an upgrade, or a change of firewalls.
 
-Each node asks for the address by ARP or NDP, and begins TCP connections, which no application notices. It tries about
+Each node asks for the address by ARP or NDP, and begins TCP connections, which no application notices. It checks about
 ten addresses per second. With many addresses, only failures are listed, unless you add -o wide.
 
 The request is the annotation ` + owner.AnnotationTest + ` on the Nodes. It is removed at the end.
@@ -99,14 +99,14 @@ func tryAddresses(ctx context.Context, a *app, args []string, timeout time.Durat
 // printTrials prints all results. If brief is true, it prints the failures, and counts the rest.
 func printTrials(a *app, w io.Writer, results []report.Trial, brief bool) {
 	if !brief {
-		a.table(w, report.TrialTable(results), "No node has tried anything.")
+		a.table(w, report.TrialTable(results), "No node has checked anything.")
 		return
 	}
 	if failures := report.TrialFailures(results); len(failures) > 0 {
 		a.table(w, report.TrialTable(failures), "")
 		fmt.Fprintln(w)
 	}
-	a.table(w, report.TrialSummary(results), "No node has tried anything.")
+	a.table(w, report.TrialSummary(results), "No node has checked anything.")
 	fmt.Fprintln(w, "\nAdd -o wide to list all addresses.")
 }
 

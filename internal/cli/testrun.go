@@ -96,6 +96,6 @@ func (r *testRun) collect(ctx context.Context, batch []netip.Addr) (results []re
 func (r *testRun) printProgress(tried int) {
 	if r.total > manyAddresses && time.Since(r.shown) >= progressEvery {
 		r.shown = time.Now()
-		fmt.Fprintf(r.progress, "%d of %d addresses tried\n", tried, r.total)
+		fmt.Fprintf(r.progress, "%d of %d addresses checked\n", tried, r.total)
 	}
 }

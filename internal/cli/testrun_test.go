@@ -125,7 +125,7 @@ func TestManyAddressesAreTested(t *testing.T) {
 					from = "n1"
 				}
 				got, progress := nodes.test(t, c.timeout)
-				failure := from + " does not answer (tried in 10.0.0.0/8)"
+				failure := from + " does not answer (checked in 10.0.0.0/8)"
 				want := append([]string{"web/10.0.0.2 10.0.0.2:80 " + failure, "1 " + failure}, c.want...)
 				if !slices.Equal(got, want) {
 					t.Errorf("got %q, want %q", got, want)

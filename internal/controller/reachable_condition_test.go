@@ -56,7 +56,7 @@ func TestServiceReportsWhetherOtherNodesReachIt(t *testing.T) {
 			w.attempts(node, v1beta1.Attempt{Result: v1beta1.ResultFound, Reason: v1beta1.AttemptPortsLeft})
 		}
 		says("its TCP port refuses, and it has a UDP port",
-			"Unknown NotTried 192.0.2.1 refuses connections to port 80, but may work at ports that other nodes do not try")
+			"Unknown NotTried 192.0.2.1 refuses connections to port 80, but may work at ports that other nodes do not check")
 		w.EditService("web", "shop", func(svc *corev1.Service) { svc.Spec.LoadBalancerSourceRanges = []string{"127.0.0.1/32"} })
 		says("its owner admits nobody", "False NoClientsAdmitted spec.loadBalancerSourceRanges admits no client on a network: 127.0.0.1/32")
 	})

@@ -7,7 +7,7 @@ import "cmp"
 type Candidate struct {
 	Node string
 
-	// Alive: the node's speaker is a member of the gossip ring.
+	// Alive: the node's speaker is a member of the gossip cluster.
 	Alive bool
 	// Selected: an advertisement selects this node, the pool of the address and a Service that holds it.
 	Selected bool
@@ -66,7 +66,7 @@ const (
 
 	// Reasons that keep a node from owning the address at all.
 
-	NotAlive        Reason = "NotAlive"        // its speaker is not a member of the gossip ring
+	NotAlive        Reason = "NotAlive"        // its speaker is not a member of the gossip cluster
 	NotSelected     Reason = "NotSelected"     // no advertisement selects the node for the address
 	ExcludedByLabel Reason = "ExcludedByLabel" // node.kubernetes.io/exclude-from-external-load-balancers
 	NoInterface     Reason = "NoInterface"     // no usable interface in the address's subnet, or none of those named

@@ -121,7 +121,7 @@ func (j *joiner) joinAbsent(ctx context.Context) bool {
 	j.mu.Unlock()
 	switch {
 	case settled && len(awaited) > 0:
-		j.setReady(fmt.Errorf("gossip: no ring found; waiting briefly for the speakers of %s, whose nodes are up", strings.Join(awaited, ", ")))
+		j.setReady(fmt.Errorf("gossip: no other member found; waiting briefly for the speakers of %s, whose nodes are up", strings.Join(awaited, ", ")))
 	case settled:
 		if first && !waitBriefly(ctx, j.fetchClaims) {
 			return false

@@ -15,9 +15,10 @@ type series struct {
 func newMetrics(reg prometheus.Registerer) *series {
 	f := metrics.Factory{Registerer: reg}
 	m := &series{
-		members:      f.Gauge("herald_gossip_members", "Live members of the gossip ring, including this one."),
-		wanted:       f.Gauge("herald_gossip_wanted_members", "Expected members of the gossip ring: one for each node, including this one."),
-		joined:       f.Gauge("herald_gossip_ready", "1 if this member has joined the gossip ring, 0 while it waits for its key, its address or its peers."),
+		members: f.Gauge("herald_gossip_members", "Live members of the gossip cluster, including this one."),
+		wanted:  f.Gauge("herald_gossip_wanted_members", "Expected members of the gossip cluster: one for each node, including this one."),
+		joined: f.Gauge("herald_gossip_ready",
+			"1 if this member has joined the gossip cluster, 0 while it waits for its key, its address or its peers."),
 		joinFailures: f.Counter("herald_gossip_join_failures_total", "Failed attempts to join an absent member."),
 		leaves:       f.Counter("herald_gossip_members_lost_total", "Members that left or were declared dead."),
 		falseAlarms:  f.Counter("herald_gossip_false_alarms_total", "Members that were declared dead but answered at once when contacted."),

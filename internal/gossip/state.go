@@ -57,7 +57,7 @@ func (s *state) setReady(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && s.notReady != nil {
-		level.Info(s.logger).Log("msg", "joined the gossip ring", "members", len(s.members))
+		level.Info(s.logger).Log("msg", "joined the gossip cluster", "members", len(s.members))
 	}
 	s.notReady = err
 	if err == nil {

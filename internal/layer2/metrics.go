@@ -35,7 +35,7 @@ func newSeries(reg prometheus.Registerer) *series {
 		answers:       byProtocol("herald_layer2_answers_total", "ARP requests and neighbor solicitations answered."),
 		announcements: byProtocol("herald_layer2_announcements_total", "Gratuitous ARP packets and unsolicited neighbor advertisements sent."),
 		probes:        byProtocol("herald_layer2_probes_total", "ARP probes and neighbor solicitations sent to check whether another host uses an address."),
-		sendErrors:    byProtocol("herald_layer2_send_errors_total", "Answers, announcements and probes that could not be sent."),
+		sendErrors:    byProtocol("herald_layer2_send_errors_total", "Answers, announcements and ARP probes that could not be sent."),
 		conflicts:     f.Counter("herald_layer2_conflicts_total", "Number of times that another host was found to use an address of this node."),
 		socketsOpen:   f.GaugeVec("herald_layer2_sockets_open", "Open packet sockets: one for each protocol on each usable interface.", "protocol"),
 		socketsFailed: f.GaugeVec("herald_layer2_sockets_failed", "Packet sockets that failed and are being retried.", "protocol"),
@@ -48,7 +48,7 @@ func (a *Announcer) registerLive(reg prometheus.Registerer) {
 	f.GaugeFunc("herald_layer2_announced_addresses", "Addresses that this node announces.", func() float64 { return a.countAddresses(false) })
 	f.GaugeFunc("herald_layer2_stand_in_addresses", "Addresses for which this node stands in for nodes whose speakers are restarting.",
 		func() float64 { return a.countAddresses(true) })
-	f.GaugeFunc("herald_layer2_queue_depth", "Announcements and probes that are delayed by the rate limit of their interface.", a.countQueued)
+	f.GaugeFunc("herald_layer2_queue_depth", "Announcements and ARP probes that are delayed by the rate limit of their interface.", a.countQueued)
 	f.GaugeFunc("herald_layer2_conflicts", "Addresses of this node that another host currently uses.", func() float64 { return float64(len(a.Conflicts())) })
 	f.GaugeFunc("herald_layer2_silent_interfaces", "Interfaces on which no neighbor answers anymore.", a.countSilent)
 	for proto := range protocols {

@@ -64,7 +64,7 @@ func (s Server) Run(ctx context.Context) error {
 	}
 	l, err := net.Listen("tcp", o.Bind)
 	if err != nil {
-		return fmt.Errorf("serve metrics and probes on %s: %w (another address: --metrics-bind)", o.Bind, err)
+		return fmt.Errorf("serve metrics and health probes on %s: %w (another address: --metrics-bind)", o.Bind, err)
 	}
 	srv := &http.Server{
 		Handler:           h,
@@ -83,7 +83,7 @@ func (s Server) Run(ctx context.Context) error {
 		err = srv.Serve(l)
 	}
 	if err != http.ErrServerClosed {
-		return fmt.Errorf("serve metrics and probes on %s: %w", o.Bind, err)
+		return fmt.Errorf("serve metrics and health probes on %s: %w", o.Bind, err)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ var (
 	})
 	ReturnPathLost = onNode(Problem{
 		ID: v1beta1.SpeakerReturnPathLost, Check: CheckReplies, Severity: Warning,
-		Meaning: "answers follow the node's routes, because the return path has failed on it",
+		Meaning: "replies follow the node's routes, because the return path has failed on it",
 		Remedy:  readSteeringLog,
 	})
 	EgressPortsFull = onNode(Problem{

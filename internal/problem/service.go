@@ -50,7 +50,7 @@ var Unassigned = declareReasons(Problem{
 	{"AddressOutsidePool", "the requested address is in no pool, or not in the requested one",
 		"request an address of a pool" + listPools},
 	{"AddressInUse", "another Service holds the requested address",
-		"request another address, or find its current holder: heraldctl announcements --ip ADDRESS"},
+		"request another address, or find the Service that has it: heraldctl announcements --ip ADDRESS"},
 	{"AddressUsed", "the requested address is used outside Herald",
 		"request another address, or change the address of its current user"},
 	{"SharingConflict", "a Service with the same key holds the address, but another condition prevents sharing. " +
@@ -163,9 +163,9 @@ var Unreached = declareReasons(Problem{
 // Limits are what nodes find when they try an address, and what may be no fault.
 var Limits = declareReasons(Problem{Check: CheckReachability, Severity: Note, Affects: TheService}, []reason{
 	{string(v1beta1.AttemptRouterDrops),
-		"answers to the nodes' subnet bypass the router, and its stateful firewall drops the client's next packet",
+		"replies to the nodes' subnet bypass the router, and its stateful firewall drops the client's next packet",
 		"if that subnet has clients, let the router's firewall accept packets to the pool without a state"},
-	{string(v1beta1.AttemptPortsLeft), "TCP ports refuse connections, but the Service has ports that nodes do not try",
+	{string(v1beta1.AttemptPortsLeft), "TCP ports refuse connections, but the Service has ports that nodes do not check",
 		"if these ports should be open, " + checkTargetPort + ". Otherwise, annotate it with " + doNotTry},
 })
 

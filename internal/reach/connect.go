@@ -125,13 +125,13 @@ func Connect(ifi *net.Interface, targets []Target) ([]Result, error) {
 	}
 	c, err := listen(ifi, targets[0].Addr.Is4(), first, first+len(flows)-1)
 	if err != nil {
-		return nil, fmt.Errorf("try connections on %s: %w", ifi.Name, err)
+		return nil, fmt.Errorf("check connections on %s: %w", ifi.Name, err)
 	}
 	defer c.Close()
 	defer mute(flows)()
 	e := &exchange{conn: c, own: network.MACFrom(ifi.HardwareAddr), flows: flows, first: first}
 	if err := e.connect(); err != nil {
-		return nil, fmt.Errorf("try connections on %s: %w", ifi.Name, err)
+		return nil, fmt.Errorf("check connections on %s: %w", ifi.Name, err)
 	}
 	return results, nil
 }

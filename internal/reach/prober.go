@@ -376,7 +376,7 @@ func (p *Prober) log(err error) {
 		text = err.Error()
 	}
 	if text != p.failure && text != "" {
-		level.Warn(p.logger).Log("msg", "cannot try addresses of other nodes as a client would", "err", err)
+		level.Warn(p.logger).Log("msg", "cannot check whether addresses are reachable", "err", err)
 	}
 	p.failure = text
 }

@@ -131,9 +131,9 @@ func (r Reach) Describe(addr string) string {
 		return addr + " " + r.Way.Answers()
 	case v1beta1.ResultFound:
 		if r.Reason == v1beta1.AttemptPortsLeft {
-			return fmt.Sprintf("%s refuses %s, but may work at ports that other nodes do not try", addr, port)
+			return fmt.Sprintf("%s refuses %s, but may work at ports that other nodes do not check", addr, port)
 		}
-		return addr + " is found by other nodes, which cannot try its ports"
+		return addr + " is found by other nodes, which cannot check its ports"
 	case v1beta1.ResultPartly:
 		if len(r.Reached) > 0 {
 			return fmt.Sprintf("%s does not answer all %s from %s, but those from %s",
@@ -151,7 +151,7 @@ func (r Reach) Describe(addr string) string {
 		}
 		return fmt.Sprintf("nobody answers %s requests for %s from %s", protocol, addr, failed)
 	case "":
-		return addr + " was not tried by other nodes"
+		return addr + " was not checked by other nodes"
 	}
 	return fmt.Sprintf("%s: %s, according to %s", addr, r.Result, Nodes(r.Failed)) // from a later version
 }

@@ -123,7 +123,7 @@ func (s *steeringPart) returnPathLost() steering.Fault {
 	if !s.hasLostReturnPath() && fault.Reason != v1beta1.ReasonKernelSkipsWrites {
 		return steering.Fault{}
 	}
-	fault.Message = "Answers to clients in other networks follow the routes of this node, and firewalls may drop them: " + fault.Message
+	fault.Message = "Replies to clients in other networks follow the routes of this node, and firewalls may drop them: " + fault.Message
 	return fault
 }
 

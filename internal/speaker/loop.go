@@ -113,7 +113,7 @@ func (l *Loop) read() *changes {
 	if notReady == nil {
 		l.publishHealth()
 	} else if !l.started {
-		l.setReady(fmt.Errorf("announce: not announcing until the gossip ring is joined: %w", notReady))
+		l.setReady(fmt.Errorf("announce: not announcing until the gossip cluster is joined: %w", notReady))
 	}
 	c.joined, c.proven = l.started, l.proven(c.now)
 	if c.joined {

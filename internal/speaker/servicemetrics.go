@@ -54,7 +54,7 @@ func newServiceMetrics(reg prometheus.Registerer, perService bool, now time.Time
 		waited: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "herald_service_announcement_duration_seconds",
 			Help: "Time from a Service's creation, which is known to the second, until this node announced the first of its addresses, by layer2 or bgp. " +
-				"Only for Services that are younger than this process; the probes before an address is first used are not included.",
+				"Only for Services that are younger than this process; the ARP probes before an address is first used are not included.",
 			Buckets: []float64{1, 2, 3, 5, 10, 30, 60, 300},
 		}, []string{"protocol"}),
 	}

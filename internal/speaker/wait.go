@@ -75,7 +75,7 @@ func (l *Loop) wait(ctx context.Context, at time.Time) bool {
 		}
 		if slept := l.pulse.slept(); slept > 0 {
 			level.Warn(l.logger).Log(
-				"msg", "the speaker was suspended: looking for peers and probing before claiming addresses",
+				"msg", "the speaker was suspended: looking for peers and sending ARP probes before claiming addresses",
 				"for", slept, "node", l.node)
 			l.state.Doubt()
 			l.ring.Recheck()

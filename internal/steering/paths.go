@@ -113,7 +113,7 @@ func NotAsked(silent []Path) Fault {
 	for _, p := range silent {
 		names = append(names, p.Node+" on "+p.Interface)
 	}
-	const format = "probes do not come back from %s, so connections that move here from there are reset: " +
+	const format = "test packets do not come back from %s, so connections that move here from there are reset: " +
 		"check that the speaker runs there, and that rp_filter is 0 or 2 on that network"
 	return Fault{v1beta1.ReasonPeerNotAnswering, fmt.Sprintf(format, text.First(slices.Compact(names), 3))}
 }

@@ -53,8 +53,8 @@ const Rare = "rare/*.txtar"
 
 // parts are the sections of the page, in order.
 var parts = []string{
-	"A Service gets no address", "An address is not announced", "A Service does not answer", "Routers", "Layer 2 and the ring",
-	"DHCP", "Addresses of nodes", "Steering, egress and return path", "Configuration", "Herald and its cluster",
+	"A Service gets no address", "An address is not announced", "A Service does not answer", "Routers", "Layer 2 and gossip",
+	"DHCP", "Node addresses", "Steering, egress and return path", "Configuration", "Herald and its cluster",
 }
 
 var (
@@ -186,10 +186,10 @@ checks every step of one Service, and ` + "`heraldctl doctor`" + ` Herald itself
 |---|---|
 | EXTERNAL-IP stays ` + "`<pending>`" + ` | [A Service gets no address](#a-service-gets-no-address), [Missing permissions](#missing-permissions) |
 | a Service has an address, but does not answer | [An address is not announced](#an-address-is-not-announced), [A Service does not answer](#a-service-does-not-answer), [Routers](#routers) |
-| the pool gets its addresses from DHCP, or has those of the nodes | [DHCP](#dhcp), [Addresses of nodes](#addresses-of-nodes) |
-| only some clients reach it, or not always | [Layer 2 and the ring](#layer-2-and-the-ring) |
-| clients on its network reach it, those behind a router do not | The nodes have several networks, and answers leave by another one. Turn on the [return path](return-path.md), or read in ` + "`heraldctl explain service NAME`" + ` why a node has none |
-| connections break when an address moves, or pods call out with their node's address | [Steering, egress and return path](#steering-egress-and-return-path) |
+| the pool gets its addresses from DHCP, or has those of the nodes | [DHCP](#dhcp), [Node addresses](#node-addresses) |
+| only some clients reach it, or not always | [Layer 2 and gossip](#layer-2-and-gossip) |
+| clients on its network reach it, those behind a router do not | The nodes have several networks, and replies leave by another one. Turn on the [return path](return-path.md), or read in ` + "`heraldctl explain service NAME`" + ` why a node has none |
+| connections break when an address moves, or outbound connections have the node's address | [Steering, egress and return path](#steering-egress-and-return-path) |
 | ping works, but HTTP does not | The address is announced: the node answers pings itself, not a pod. Check the Service's ports, the pods, and what does not apply to pings: ` + "`loadBalancerSourceRanges`" + `, network policies and the nodes' firewalls. ` + "`heraldctl status`" + ` reports strict ` + "`rp_filter`" + ` and full connection tracking |
 | a change of the configuration has no effect | [Configuration](#configuration) |
 | anything else | [Herald and its cluster](#herald-and-its-cluster) |

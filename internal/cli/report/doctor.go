@@ -107,7 +107,7 @@ func unmeasured(check problem.Check, st *Status) string {
 	case check == problem.CheckVersions && (len(st.Speakers) == 0 || st.Controllers.Version == ""):
 		return "the leading controller or the speakers report no version"
 	case check == problem.CheckReachability && st.Services.Reached < st.Services.Addressed:
-		return "no node has tried to connect to all addresses of " + services(st.Services.Addressed-st.Services.Reached)
+		return "no node has checked all addresses of " + services(st.Services.Addressed-st.Services.Reached)
 	case check == problem.CheckServicePath:
 		var nodes []string
 		for _, sp := range st.Speakers {

@@ -304,7 +304,7 @@ func TestDoctorReportsUnmeasuredHealthAsUnknown(t *testing.T) {
 		{"a service proxy without a health check", "ServicePath", "no health check of a service proxy answers on node n2", func(s *Snapshot) {
 			s.Speakers[1].Status.Conditions = []metav1.Condition{{Type: v1beta1.SpeakerReady, Status: metav1.ConditionTrue}, {Type: v1beta1.SpeakerServicePathHealthy, Status: metav1.ConditionUnknown}}
 		}},
-		{"a Service that no node has tried", "Reachability", "no node has tried to connect to all addresses of 1 Service", func(s *Snapshot) {
+		{"a Service that no node has tried", "Reachability", "no node has checked all addresses of 1 Service", func(s *Snapshot) {
 			s.Services = deadNode().Services
 			s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice("n1", "0s 192.0.2.1 Owner L2")}
 		}},

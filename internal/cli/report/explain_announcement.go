@@ -189,7 +189,7 @@ func (e *explainer) clients(addr netip.Addr) {
 	r := e.reported().reach[holding{e.key.String(), addr}]
 	step := Step{Title: "Clients", Address: addr.String(), Verdict: VerdictOK, Text: r.Describe(addr.String())}
 	if r.Result == "" {
-		e.caveat = cmp.Or(e.caveat, "no other node has tried "+addr.String())
+		e.caveat = cmp.Or(e.caveat, "no other node has checked "+addr.String())
 		return
 	}
 	if age := Age(e.Now, r.Since); age != "" {

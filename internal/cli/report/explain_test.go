@@ -155,7 +155,7 @@ func TestBridgeOfANodeWithoutPodIsANoteForPolicyLocal(t *testing.T) {
 
 func TestExplanationSaysWhatWasNotTriedAndWhichLinkIsSilent(t *testing.T) {
 	for silent, want := range map[string]string{
-		"mgmt0": "no problems found, but no other node has tried 192.0.2.1",
+		"mgmt0": "no problems found, but no other node has checked 192.0.2.1",
 		"eth0":  "no step failed, but something needs attention",
 	} {
 		s := reached()

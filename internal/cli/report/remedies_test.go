@@ -163,8 +163,8 @@ func TestServicesGetAnAddressWhenUsersFollowTheAdvice(t *testing.T) {
 			u.first().Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.30"}}
 			u.request(service.AnnotationAddresses, "192.0.2.30")
 		}, advice{
-			"request another address":     func(u *unserved) { u.request(service.AnnotationAddresses, "192.0.2.31") },
-			"or find its current holder:": (*unserved).deleteFirst,
+			"request another address":          func(u *unserved) { u.request(service.AnnotationAddresses, "192.0.2.31") },
+			"or find the Service that has it:": (*unserved).deleteFirst,
 		}},
 		"AddressUsed": {func(u *unserved) {
 			u.pool().Addresses = []string{"192.0.2.10", "192.0.2.30"}

@@ -145,21 +145,21 @@ var trialTexts = map[v1beta1.AttemptResult]string{
 	v1beta1.ResultNoAnswer: "does not answer",
 	v1beta1.ResultRefused:  "refuses connections: no pod listens at the target port",
 	v1beta1.ResultNotFound: "nobody answers ARP or NDP requests",
-	v1beta1.ResultFound:    "found; it has no TCP port that a node may try",
-	v1beta1.ResultSkipped:  "not tried",
+	v1beta1.ResultFound:    "found; it has no TCP port to which a node may connect",
+	v1beta1.ResultSkipped:  "not checked",
 	noAddress:              "has no address: see heraldctl status",
 	noAnswerYet:            "no result in time: see heraldctl speakers",
 }
 
 // reasonTexts replace trialTexts if a result has a reason.
 var reasonTexts = map[v1beta1.AttemptReason]string{
-	v1beta1.AttemptOwner:        "not tried: announced from here",
+	v1beta1.AttemptOwner:        "not checked: announced from here",
 	v1beta1.AttemptNotAnnounced: "not announced: see heraldctl status",
-	v1beta1.AttemptOtherNetwork: "not tried: no subnet in common with the owner on the network where it is announced",
-	v1beta1.AttemptNoRouter:     "not tried: no BGP session of this IP family with a router on the node's network",
-	v1beta1.AttemptNoPort:       "not tried: it has no TCP port that a node may try",
-	v1beta1.AttemptReturned:     "not tried: the router sends the connections back to this node",
-	v1beta1.AttemptPortsLeft:    "not known: refuses connections, but may work at ports that nodes do not try",
+	v1beta1.AttemptOtherNetwork: "not checked: no subnet in common with the owner on the network where it is announced",
+	v1beta1.AttemptNoRouter:     "not checked: no BGP session of this IP family with a router on the node's network",
+	v1beta1.AttemptNoPort:       "not checked: it has no TCP port that a node may check",
+	v1beta1.AttemptReturned:     "not checked: the router sends the connections back to this node",
+	v1beta1.AttemptPortsLeft:    "not known: refuses connections, but may work at ports that nodes do not check",
 	v1beta1.AttemptRouterDrops:  "answers, but the router's firewall drops packets of clients in the nodes' subnet",
 }
 
@@ -171,7 +171,7 @@ func (t Trial) cell() Cell {
 	case t.Result == v1beta1.ResultReached:
 		cell.Text += ": " + way.Answers()
 	case way.String() != "":
-		cell.Text += " (tried " + way.String() + ")"
+		cell.Text += " (checked " + way.String() + ")"
 	}
 	switch {
 	case t.Failed():

@@ -217,9 +217,9 @@ func (s *server) noteFaults(answer response) {
 	switch fault := answer.Returned.Fault; {
 	case fault == s.returnFault:
 	case fault.Exists():
-		level.Warn(s.logger).Log("msg", "no return path: answers follow the routes of this node", "reason", fault.Reason, "err", fault)
+		level.Warn(s.logger).Log("msg", "no return path: replies follow the routes of this node", "reason", fault.Reason, "err", fault)
 	case len(answer.Returned.Interfaces) > 0:
-		level.Info(s.logger).Log("msg", "answers leave by the way that the requests came now")
+		level.Info(s.logger).Log("msg", "the return path is active")
 	}
 	s.fault, s.returnFault = answer.Fault, answer.Returned.Fault
 	if !s.fault.Exists() || len(answer.Returned.Interfaces) > 0 {

@@ -33,7 +33,7 @@ func (p packet) send() (socket int, err error) {
 		return 0, errNoRoute
 	}
 	if err != nil {
-		return 0, fmt.Errorf("open a socket for a probe: %w", err)
+		return 0, fmt.Errorf("open a socket for a self-test: %w", err)
 	}
 	if err := p.sendBy(socket); err != nil {
 		unix.Close(socket)
@@ -55,7 +55,7 @@ func (p packet) sendBy(socket int) error {
 		err = errors.Join(err, unix.Bind(socket, socketAddress(netip.AddrPortFrom(p.from, 0))))
 	}
 	if err != nil {
-		return fmt.Errorf("prepare a probe to %s: %w", p.to, err)
+		return fmt.Errorf("prepare a test packet to %s: %w", p.to, err)
 	}
 	if err := unix.Connect(socket, socketAddress(p.to)); err != nil && !errors.Is(err, unix.EINPROGRESS) {
 		return errNoRoute
@@ -79,5 +79,5 @@ func sourcePort(socket int) (uint16, error) {
 	case *unix.SockaddrInet6:
 		return uint16(a.Port), nil
 	}
-	return 0, fmt.Errorf("read the port of a probe: %w", err)
+	return 0, fmt.Errorf("read the port of a test packet: %w", err)
 }

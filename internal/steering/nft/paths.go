@@ -21,7 +21,7 @@ const pathTries = 4
 func (d *Driver) ProbePaths(t steering.Table, paths []steering.Path) (lost []steering.Path, err error) {
 	priorities := d.priorities.Load()
 	if priorities == nil {
-		return nil, errors.New("there are no rules to probe yet")
+		return nil, errors.New("there are no rules to test yet")
 	}
 	r := pathRound{waiting: map[steering.Path]prober{}, sent: map[prober]map[string]steering.Path{}}
 	defer r.close()

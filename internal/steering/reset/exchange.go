@@ -106,7 +106,7 @@ func (e *exchange) answerAt(end time.Time) error {
 	time.Sleep(time.Until(end))
 	e.settling, e.heard = e.heard, map[*connection]sockets.Segment{}
 	if err := e.receive(maxSegments, e.hear); err != nil {
-		return fmt.Errorf("receive the answers of clients: %w", err)
+		return fmt.Errorf("receive the replies of clients: %w", err)
 	}
 	for c, s := range e.settling {
 		e.reset(c, s)
