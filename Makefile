@@ -125,6 +125,7 @@ images-host:
 generate: metrics-doc ## update generated files: deep copies, CRDs, manifests/, tables in docs/
 	$(GO) tool controller-gen object paths=./api/...
 	$(GO) tool controller-gen crd paths=./api/... output:crd:dir=config/crd
+	$(GO) run ./internal/tools/barchart < docs/performance.md > docs/images/failover.svg
 	$(GO) run ./internal/tools/crdfields -w docs/configuration.md
 	$(GO) run ./internal/tools/crdfields -w -reported docs/status.md
 	$(GO) run ./internal/tools/chartvalues -w charts/herald/README.md

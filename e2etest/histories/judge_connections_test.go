@@ -21,7 +21,7 @@ const (
 	endpointsFollow = 40 * time.Second
 	// answerTime is how long a connection has to show that it is alive or reset.
 	answerTime = 5 * time.Second
-	// holderSkipped limits the time until searches skip a node that has stopped: see Probes in docs/steering.md.
+	// holderSkipped limits the time until searches skip a node that has stopped: see docs/steering-internals.md.
 	holderSkipped = 3 * time.Second
 	// containerRestart limits the time until the liveness probe restarts a frozen steering container. Until then, a
 	// further fault can make connections hang: see docs/steering.md.

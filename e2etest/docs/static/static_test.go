@@ -54,6 +54,29 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}
 }
 
+func TestPagesOfFeaturesHaveOneOrder(t *testing.T) {
+	root, _ := documentation(t)
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join(root, "docs", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	_, list, _ := strings.Cut(read("README.md"), "\n## Features\n")
+	list, _, _ = strings.Cut(list, "\n## ")
+	features := regexp.MustCompile(`[\w-]+\.md`).FindAllString(list, -1)
+	if len(features) < 10 {
+		t.Fatalf("the index lists only the features %v", features)
+	}
+	heading, want := regexp.MustCompile(`(?m)^## .*`), []string{"## Example", "## Settings", "## Behavior", "## Problems", "## Limits"}
+	for _, name := range features {
+		if got := heading.FindAllString(read(name), -1); !slices.Equal(got, want) {
+			t.Errorf("%s has the sections %q, want %q", name, got, want)
+		}
+	}
+}
+
 func TestLinksExist(t *testing.T) {
 	root, pages := documentation(t)
 	anchors := map[string][]string{}

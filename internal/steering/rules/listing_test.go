@@ -21,7 +21,7 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-var update = flag.Bool("update", false, "write what nft lists to testdata, and the rules to docs/steering.md")
+var update = flag.Bool("update", false, "write what nft lists to testdata, and the rules to docs/steering-internals.md")
 
 // listingVersion is the version of nft that has printed the files in testdata. Others word some rules differently.
 const listingVersion = "v1.0.6 "
@@ -212,7 +212,7 @@ func TestRulesPrintThemselvesAsNFTDoes(t *testing.T) {
 }
 
 func TestDocumentationShowsTheRules(t *testing.T) {
-	const path = "../../../docs/steering.md"
+	const path = "../../../docs/steering-internals.md"
 	var chains []string
 	for _, c := range examples()["entry-node"][1].Chains {
 		if c.Name != "to-n3" && !strings.HasPrefix(c.Name, "probe") {
