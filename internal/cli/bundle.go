@@ -39,8 +39,8 @@ func (a *app) bundle() *cobra.Command {
 		Long: `Collect diagnostic data in one .tar.gz file: Herald's objects, workloads, events and logs, the Services of type LoadBalancer
 with their endpoints, the nodes, and the output of status and doctor.
 
-No Secrets are read. The settings and logs of other containers, probe headers and other programs' annotations are left out. Review the
-file before you share it: it contains names and addresses of your cluster.`,
+No Secrets are read. The settings and logs of other containers, headers of health probes and other programs' annotations are left
+out. Review the file before you share it: it contains names and addresses of your cluster.`,
 		Example: "heraldctl support-bundle -f bundle.tar.gz",
 		Args:    takes("", 0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -181,6 +181,7 @@ const intro = `# Troubleshooting
 
 ` + "`heraldctl status`" + ` shows which Services are unreachable, the causes and the solutions. ` + "`heraldctl explain service NAME`" + `
 checks every step of one Service, and ` + "`heraldctl doctor`" + ` Herald itself. This page explains their messages.
+Names of Services, pools and nodes in them are examples.
 
 | symptom | section |
 |---|---|
@@ -195,6 +196,19 @@ checks every step of one Service, and ` + "`heraldctl doctor`" + ` Herald itself
 | anything else | [Herald and its cluster](#herald-and-its-cluster) |
 `
 
+// firstSteps are the texts with which sections begin.
+var firstSteps = map[string]string{
+	"A Service gets no address": "\n`heraldctl status` names the reason. On a new installation, it is usually one of these:\n\n" +
+		"| reason | solution |\n|---|---|\n" +
+		"| `NoPools` | Check the addresses in `dist/pool.yaml`, and run `kubectl apply -f dist/pool.yaml`. " +
+		"Or [write a pool](first-service.md#arp-and-ndp) |\n" +
+		"| `NoEligiblePool` | If the pool has `autoAssign: false`, request it: " +
+		"`kubectl annotate service NAME heraldlb.io/address-pool=POOL` |\n" +
+		"| `AddressOutsidePool` | Request an address of a pool. `heraldctl pools -o wide` lists them |\n" +
+		"| `NotConsidered` | No controller has seen the Service. `heraldctl doctor` says why |\n" +
+		"\nOther common causes follow, and [Problems](problems.md#requests) has all of them.\n",
+}
+
 // Render renders the page.
 func Render(all []Situation) []byte {
 	var b bytes.Buffer
@@ -203,7 +217,7 @@ func Render(all []Situation) []byte {
 	for _, s := range all {
 		if s.Part != part {
 			part = s.Part
-			fmt.Fprintf(&b, "\n## %s\n", part)
+			fmt.Fprintf(&b, "\n## %s\n%s", part, firstSteps[part])
 		}
 		command, text := s.message()
 		fmt.Fprintf(&b, "\n### %s\n\n**Symptom:** %s `heraldctl %s` shows: “%s”\n", s.Title, s.See, command, text)
