@@ -25,8 +25,9 @@ func (a *app) ui() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Show the cluster in the browser, as it changes",
-		Long: `Show the cluster in the browser: Services, their problems, nodes, routers, pools and events. The page is served on this machine
-only, to those who know its address, and reads the cluster with your own permissions. It changes nothing.`,
+		Long: `Show the cluster in the browser: Services, their problems, nodes, routers, pools and events.
+The page is served on this machine only, to those who know its address. It reads the cluster with your own permissions.
+It changes nothing.`,
 		Example: "heraldctl ui",
 		Args:    takes("", 0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -52,7 +52,7 @@ func verdictOf(st *Status) Verdict {
 		v.Text = "There are no Services of type LoadBalancer"
 	case unannounced: // speakers write no status objects
 		v.Text = services(total) + " with addresses"
-	case st.Services.Reached < total: // the summary names those that nobody has checked
+	case st.Services.Reached < total: // the summary names the unchecked ones
 		v.Text = "All " + services(total) + " are announced"
 		if total == 1 {
 			v.Text = "The only Service is announced"
