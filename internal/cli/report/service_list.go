@@ -33,8 +33,8 @@ type Entry struct {
 
 // ListServices returns Herald's Services, first those with problems, and otherwise by name. st must be StatusOf(s).
 func ListServices(s *Snapshot, st Status) []Service {
-	announced := map[holding][]Announcement{}
-	for _, a := range WithNodes(s, Filter{}) {
+	announced := map[holding][]*Announcement{}
+	for _, a := range Pointers(WithNodes(s, Filter{})) {
 		if a.Attracts() || a.Role == v1beta1.RoleStandIn || a.observed() {
 			h := holding{a.Service, a.source.Addr}
 			announced[h] = append(announced[h], a)
@@ -115,7 +115,7 @@ func (s *Service) addProblem(f Finding) {
 }
 
 // addAddress adds an Entry for each protocol by which nodes announce an address, or one without nodes.
-func (s *Service) addAddress(h service.Held, all []Announcement) {
+func (s *Service) addAddress(h service.Held, all []*Announcement) {
 	var entries []Entry
 	for _, a := range all {
 		s.changedAt(a.Since)
@@ -138,7 +138,7 @@ func (s *Service) changedAt(t time.Time) {
 }
 
 // by says in a word or two how a node attracts the traffic.
-func (a Announcement) by() string {
+func (a *Announcement) by() string {
 	switch {
 	case a.Role == v1beta1.RoleStandIn:
 		return "stand-in"

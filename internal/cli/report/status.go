@@ -184,7 +184,7 @@ func (st Status) Summary() [][]Cell {
 	return t.Rows
 }
 
-// unchecked returns the announced Services for which no reachability check has succeeded, sorted.
+// unchecked returns the announced Services with an address that no reachability check has reached, sorted.
 func (st Status) unchecked() []string {
 	return keep(slices.Sorted(maps.Keys(st.reached)), func(name string) bool { return !st.reached[name] })
 }
