@@ -35,7 +35,7 @@ func Survival(speakers []Speaker) Cell {
 	case len(running) == 0:
 		return Cell{}
 	case len(running) == 1:
-		return Cell{Text: "cannot move: only the speaker of " + running[0].Node + " is ready"}
+		return Cell{Text: "stay on " + running[0].Node + ", the only node with a ready speaker"}
 	case len(lacking) == len(running) && active == 0:
 		return Cell{Text: fmt.Sprintf("break when an address moves: no node steers (%s)", why)}
 	case len(lacking) > 0:

@@ -22,7 +22,7 @@ func TestSurvival(t *testing.T) {
 		{}: {observer},
 		{"survive moves: steering works on 2 nodes", Good}:                  {steers("n1"), steers("n2")},
 		{Text: "survive moves only between nodes that share a subnet"}:      {steers("n1"), otherRack},
-		{Text: "cannot move: only the speaker of n1 is ready"}:              {missesN2, steers("n2")},
+		{Text: "stay on n1, the only node with a ready speaker"}:            {missesN2, steers("n2")},
 		{Text: "break when an address moves: no node steers (NoContainer)"}: {off("n1"), off("n2")},
 		{Text: "can break when an address moves: steering fails on n2, n3 (NoContainer and PeerNotAnswering)"}: {
 			steers("n1"), off("n2"), with("n3", v1beta1.FeatureActive, v1beta1.ReasonPeerNotAnswering),
