@@ -156,10 +156,10 @@ func (u *user) keepsServing(steps func()) {
 }
 
 // useOwnCluster replaces the shared cluster with a new one for the rest of a test.
-func useOwnCluster(t *testing.T) {
+func useOwnCluster(t *testing.T, nodes int) {
 	shared, sharedKube := cluster, kube
 	t.Cleanup(func() { cluster, kube = shared, sharedKube })
-	second := install.Own(t, root, "second", lab.Options{Kubernetes: options.Kubernetes})
+	second := install.Own(t, root, "second", lab.Options{Nodes: nodes, Kubernetes: options.Kubernetes})
 	cluster, kube = second.Lab, second.Kube
 	if err := serveIn(t.Context(), "default"); err != nil {
 		t.Fatal(err)

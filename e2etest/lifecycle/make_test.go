@@ -118,7 +118,7 @@ func TestWithoutARegistryANewBuildReplacesThePods(t *testing.T) {
 
 // What the workflow of a release does, and then what users of another cluster do with it.
 func TestAnotherClusterInstallsWhatATagHasPublished(t *testing.T) {
-	useOwnCluster(t)
+	useOwnCluster(t, 3)
 	u := newUser(t, true)
 	publish := strings.TrimSpace(block(t, "releasing.md", "make publish").Text) + " ARCHS=" + runtime.GOARCH + " PLATFORMS=linux/" + runtime.GOARCH
 	u.isRefused(publish+" VERSION=v99.0.0", "does not have the tag v99.0.0")

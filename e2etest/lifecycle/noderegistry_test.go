@@ -12,14 +12,8 @@ import (
 )
 
 func TestTheREADMENeedsOnlyAKubeconfigFromInstallationToRemoval(t *testing.T) {
-	useOwnCluster(t)
-	testapp, err := suite.Program(t.Context(), "./e2etest/app/testapp")
-	if err == nil {
-		err = cluster.LoadImages(t.Context(), install.WebImage(t, testapp))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	useOwnCluster(t, 3)
+	loadWebImage(t)
 	u, before := newUser(t, false), atRest(t)
 	commands := strings.Split(strings.TrimSpace(block(t, "../README.md", "make install").Text), "\n")
 	if len(commands) > 4 || commands[0] != "make install" {
@@ -97,7 +91,7 @@ func (u *user) strangersCannotPush() {
 }
 
 func TestPodsHaveTheirImagesWhileNodesJoinRebootAndDie(t *testing.T) {
-	useOwnCluster(t)
+	useOwnCluster(t, 3)
 	u := newUser(t, false)
 	n1, n3 := []string{"n1"}, []string{"n3"}
 	u.onEach(n3, cluster.Kill)
@@ -137,4 +131,16 @@ func (u *user) startsControllersOn(node, pullPolicy string) {
 	u.types(`kubectl -n herald-system patch deployment herald-controller -p '{"spec": {"template": {"spec": {"nodeName": "` + node +
 		`", "containers": [{"name": "controller", "imagePullPolicy": "` + pullPolicy + `"}]}}}}'`)
 	u.types("kubectl -n herald-system rollout status --timeout 3m deployment/herald-controller")
+}
+
+// loadWebImage gives the nodes a replacement for the image nginx.
+func loadWebImage(t *testing.T) {
+	t.Helper()
+	testapp, err := suite.Program(t.Context(), "./e2etest/app/testapp")
+	if err == nil {
+		err = cluster.LoadImages(t.Context(), install.WebImage(t, testapp))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }

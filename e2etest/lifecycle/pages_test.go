@@ -59,7 +59,7 @@ func (r reader) run(s *transcript, host, script string) {
 	}
 }
 
-// block returns the first block of commands that contains a text, on a page in docs.
+// block returns the first block of commands or YAML that contains a text, on a page in docs.
 func block(t *testing.T, name, part string) page.Block {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, "docs", name))
@@ -70,9 +70,9 @@ func block(t *testing.T, name, part string) page.Block {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := slices.IndexFunc(p.Blocks, func(b page.Block) bool { return b.Language == "sh" && strings.Contains(b.Text, part) })
+	i := slices.IndexFunc(p.Blocks, func(b page.Block) bool { return b.Language != "text" && strings.Contains(b.Text, part) })
 	if i < 0 {
-		t.Fatalf("%s has no command with %q", name, part)
+		t.Fatalf("%s has no command or manifest with %q", name, part)
 	}
 	return p.Blocks[i]
 }
