@@ -64,7 +64,7 @@ func (c content) Link(what, name string) link {
 // ObjectLink returns the object of a problem or an event, KIND/NAME, as a link if it is a Service.
 func (c content) ObjectLink(object string) link {
 	if name, is := strings.CutPrefix(object, "Service/"); is {
-		return c.Link("service", name)
+		return link{object, c.Link("service", name).URL}
 	}
 	return link{Text: object}
 }
