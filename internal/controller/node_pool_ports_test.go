@@ -9,10 +9,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/virtual"
 	"heraldlb.io/herald/e2etest/wait"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -207,5 +209,25 @@ func TestPortsConflictForEachAddress(t *testing.T) {
 		w.shows("both", "False:PortInUse")
 		w.EditService("web", "both", onPort(80))
 		w.shows("both", "198.18.0.11 192.0.2.11 @both True:AddressAssigned")
+	})
+}
+
+// The next controller knows only the status, so what that does not show must not keep another Service waiting.
+func TestPoolThatAddsNoAddressReservesNoPort(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		for _, node := range []string{"n1", "n2"} {
+			label := map[string]string{"name": node}
+			w.EditNode(node, func(n *corev1.Node) { n.Labels = label })
+			w.nodePool(node, "80")
+			w.EditPool(node, func(p *v1beta1.IPAddressPool) { p.Spec.Nodes.Selectors = []metav1.LabelSelector{{MatchLabels: label}} })
+		}
+		w.EditNode("n2", func(n *corev1.Node) { n.Annotations = map[string]string{cluster.AnnotationDrain: "true"} })
+		w.start("")
+		w.service("first", onPort(80), fromPool("n1,nodes"))
+		w.shows("first", "192.0.2.11 @n1 True:AddressAssigned")
+		w.service("second", onPort(80), fromPool("n2"))
+		w.shows("second", "192.0.2.12 @n2 True:AddressAssigned")
+		w.stillShows("first", "192.0.2.11 @n1 False:PortInUse")
 	})
 }

@@ -28,7 +28,7 @@ func (a *assignments) claimsOf(t *tenant) []*allocation {
 // claims reports whether a tenant may list an address later.
 func (a *assignments) claims(t *tenant, addr netip.Addr) bool {
 	return slices.ContainsFunc(a.claimsOf(t), func(c *allocation) bool {
-		return c.family() == familyOfAddr(addr) && c.pool.hasNodeAddr(addr)
+		return c.family() == familyOfAddr(addr) && c.pool.hasNodeAddr(addr) && t.shows(c)
 	})
 }
 
@@ -36,6 +36,10 @@ func (a *assignments) claims(t *tenant, addr netip.Addr) bool {
 func (t *allocation) gave(h service.Held) bool {
 	return h.Pool == t.pool.Name && familyOfAddr(h.Addr) == t.family()
 }
+
+// shows reports whether the status of a Service shows a claim. It does not if another pool has given the same addresses. The
+// next controller cannot know of such a claim, so it reserves no port, and ends when something is wrong with it.
+func (t *tenant) shows(c *allocation) bool { return slices.ContainsFunc(t.listed, c.gave) }
 
 // dropClaims empties the slots of some claims of a tenant.
 func (a *assignments) dropClaims(t *tenant, drop func(*allocation) bool) {
@@ -54,8 +58,9 @@ func (a *assignments) dropClaims(t *tenant, drop func(*allocation) bool) {
 func (a *assignments) dropEmptyClaims(key types.NamespacedName) {
 	if t := a.ports.tenants[key]; t != nil {
 		a.dropClaims(t, func(c *allocation) bool {
-			addrs, _ := a.expand(t, c)
-			return len(addrs) == 0
+			addrs, why := a.expand(t, c)
+			hidden := len(t.listed) > 0 && !t.shows(c)
+			return len(addrs) == 0 || hidden && why != nil
 		})
 	}
 }

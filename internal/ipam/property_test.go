@@ -54,7 +54,7 @@ func TestRandomHistoriesMatchTheModel(t *testing.T) {
 		h := &history{T: t, a: New(), m: newModel(seen)}
 		h.setPools()
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
-			before := h.leases()
+			before := h.entitled()
 			own := h.step()
 			h.Logf("after %v:%s", own, h.state())
 			h.othersKeepAddresses(before, own)
@@ -280,6 +280,15 @@ func (h *history) othersKeepAddresses(before map[types.NamespacedName]service.Ad
 			}
 		}
 	}
+}
+
+// entitled returns the addresses of all Services, except those that their own earlier changes oblige them to leave.
+func (h *history) entitled() map[types.NamespacedName]service.Addresses {
+	all := h.leases()
+	for k, s := range h.m.services {
+		all[k] = slices.DeleteFunc(all[k], func(l service.Held) bool { return s.mustMove[l.Addr] })
+	}
+	return all
 }
 
 // leases returns the addresses of all Services.
