@@ -90,6 +90,7 @@ type entry struct {
 	probed    bool
 	deadline  time.Time // when the time for answers to its probes ends
 	deferred  int       // how often that time was extended
+	reminds   bool      // its next announcement is a reminder
 	contested bool      // another host claims it
 	at        time.Time
 	class     int
@@ -175,11 +176,13 @@ func (q *queue) retake(addr netip.Addr, now time.Time) {
 	}
 }
 
-// remind moves the next refresh of all addresses to the near future.
+// remind moves the next refresh of all addresses to the near future. A probe follows each: it makes a node that gossip
+// still lacks give the address up.
 func (q *queue) remind(now time.Time) {
 	at := now.Add(q.jitter(remindDelay))
 	for _, e := range q.entries {
-		if e.class == refresh && at.Before(e.at) {
+		e.reminds = e.class == refresh
+		if e.reminds && at.Before(e.at) {
 			q.move(e, refresh, at)
 		}
 	}
@@ -256,7 +259,8 @@ func (q *queue) advance(e *entry, now time.Time) step {
 	s := step{subject: e.subject, n: e.n}
 	// The first announcement of an address that was taken over is not delayed by probes. A later probe finds a host
 	// that had the address all along, or a kernel that answers itself.
-	s.probe = s.n >= 0 && !q.noProbes && (e.contested || s.n == verified && !e.probed)
+	s.probe = s.n >= 0 && !q.noProbes && (e.contested || e.reminds || s.n == verified && !e.probed)
+	e.reminds = false
 	e.n++
 	switch {
 	case s.n < 0:

@@ -285,3 +285,19 @@ func TestRateLimitAndRefreshAreConfigurable(t *testing.T) {
 		t.Errorf("announced %v, want the sixth and seventh after 12 and 22 s", got)
 	}
 }
+
+// While one node returns from a partition, another one with the same address can be cut off. Only a probe makes that one yield.
+func TestReminderIsFollowedByOneProbe(t *testing.T) {
+	start := time.Now()
+	q := newQueue(Config{}, exact)
+	q.add(netip.MustParseAddr("192.0.2.100"), start)
+	drain(q, start, 0, 30*time.Second)
+	returned := start.Add(30 * time.Second)
+	q.remind(returned)
+	if s, _ := q.next(returned.Add(remindDelay)); !s.probe {
+		t.Errorf("the reminder is %+v, want a probe after it", s)
+	}
+	if s, _ := q.next(returned.Add(remindDelay + q.refresh)); !s.addr.IsValid() || s.probe {
+		t.Errorf("the next refresh is %+v, want one without a probe", s)
+	}
+}

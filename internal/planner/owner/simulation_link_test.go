@@ -18,6 +18,7 @@ const (
 	simSuspectPause  = 12 * time.Millisecond
 	simAskSoon       = 400 * time.Millisecond // for what another node has just got; who has it may be settled otherwise
 	simAskAgain      = time.Second            // for what another node has
+	simRemind        = time.Second            // from the return of a member to the reminder and its probe
 	simHoldInterval  = 10 * time.Second       // for what a stranger has
 	simQuiet         = 150 * time.Millisecond
 	simSilence       = 525 * time.Millisecond // from the last sign of life
@@ -101,12 +102,17 @@ func (d *simDriver) apply(c Change) {
 		d.probe(addr, u, simProbes, true)
 	default:
 		u.answers = true
-		d.n.later(simLateProbe, func() {
-			if d.uses[addr] == u && u.answers {
-				d.n.w.askFor(d.n, addr, !d.minority)
-			}
-		})
+		d.probeLater(simLateProbe, addr, u)
 	}
+}
+
+// probeLater sends one probe for an address that is in use.
+func (d *simDriver) probeLater(after time.Duration, addr netip.Addr, u *simUse) {
+	d.n.later(after, func() {
+		if d.uses[addr] == u && u.answers {
+			d.n.w.askFor(d.n, addr, !d.minority)
+		}
+	})
 }
 
 // probe asks whether another host has an address before this node uses it.
@@ -167,6 +173,8 @@ func (d *simDriver) setMinority(minority bool) {
 	for _, addr := range slices.SortedFunc(maps.Keys(d.uses), netip.Addr.Compare) {
 		if u := d.uses[addr]; u.heldBy != "" && u.heldBy != simStranger {
 			d.probe(addr, u, simProbes, true)
+		} else if u.place == d.n.name {
+			d.probeLater(simRemind, addr, u) // members have returned
 		}
 	}
 }
