@@ -53,6 +53,8 @@ type address struct {
 
 	since time.Time // when the owner changed last; zero before there was one
 	inUse bool      // the address was announced before that, see announced
+	// unheard is set while the owner's link is silent, if it has been so since the owner probed it. That time proves nothing.
+	unheard bool
 
 	vacant    *vacancy         // nil if the address needs no new owner
 	question  network.Question // to be answered by the link before this node claims the address; zero for none
@@ -162,9 +164,10 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 		c.New.Scope.Probe = !p.answers[a.addr].Free && !p.announced(a, claimant, c.Taken, now)
 	}
 	if c.New.Owner != c.Old.Owner {
-		a.inUse, a.since = p.announced(a, claimant, c.Taken, now), now
+		a.inUse, a.since, a.unheard = p.announced(a, claimant, c.Taken, now), now, false
 	}
 	a.decision, a.contested = c.New, false
+	p.updateUnheard(a, now)
 	if c.New.AnsweredBy(p.self) {
 		p.scopes[a.addr] = c.New.Scope
 	} else {
@@ -277,7 +280,7 @@ func (p *Planner) announced(a *address, claimant string, taken election.Reason, 
 	if taken == election.LinkSilent { // the owner may not have received an answer to its probe
 		enough += silenceTime
 	}
-	proven := a.inUse || now.Sub(a.since) >= enough
+	proven := a.inUse || !a.unheard && now.Sub(a.since) >= enough
 	owner, there := p.cluster.Members[last]
 	switch {
 	case p.heldOff(a.addr, claimant) || p.heldOff(a.addr, last):
@@ -297,6 +300,20 @@ func (p *Planner) announced(a *address, claimant string, taken election.Reason, 
 	return !p.started && claimant == p.self && p.wasStoodInFor(a)
 }
 
+// updateUnheard notes whether the owner of a new address can hear an answer to its probe.
+func (p *Planner) updateUnheard(a *address, now time.Time) {
+	isNew := !a.inUse && (a.unheard || now.Sub(a.since) < provenTime+silenceTime)
+	if !isNew || a.decision.Owner == "" {
+		return
+	}
+	owner := p.candidatesOf(a).Candidate(a.decision.Owner)
+	silent := owner != nil && owner.LinkSilent
+	if a.unheard && !silent {
+		a.since = now // it probes again
+	}
+	a.unheard = silent
+}
+
 // heldOff reports whether this node, or the last owner of an address, does not use it because of a conflict. If the last owner is this
 // node, the others remember what it reported before its speaker was restarted.
 func (p *Planner) heldOff(addr netip.Addr, last string) bool {
@@ -310,17 +327,18 @@ func (p *Planner) heldOff(addr netip.Addr, last string) bool {
 	return slices.Contains(p.cluster.Members[last].Health.Held, addr) || slices.Contains(p.cluster.Members[p.self].Health.Held, addr)
 }
 
-// HeldByGone returns the addresses that lost nodes did not use because of a conflict, and that no other node has claimed. The others
-// remember them, because the speaker of a node that returns does not.
+// HeldByGone returns the addresses that lost nodes and absent speakers did not use because of a conflict, and that no other node has
+// claimed. The others remember them, because a speaker that returns does not.
 func (p *Planner) HeldByGone() (out []netip.Addr) {
 	for _, g := range p.cluster.Gone {
-		for _, addr := range g.Health.Held {
-			if !p.cluster.Members[p.claim(addr).Node].Offers() {
-				out = append(out, addr)
-			}
+		out = append(out, g.Health.Held...)
+	}
+	for addr := range p.cluster.Held {
+		if owner := p.cluster.Members[p.claim(addr).Node]; slices.Contains(owner.Health.Held, addr) {
+			out = append(out, addr)
 		}
 	}
-	return out
+	return slices.DeleteFunc(out, func(addr netip.Addr) bool { return p.cluster.Members[p.claim(addr).Node].Offers() })
 }
 
 // wasStoodInFor reports whether another node could stand in for this one at an address while its speaker was away.

@@ -125,7 +125,7 @@ func (w *simWorld) checkGap(s *simService) {
 	}
 	for _, n := range w.nodes { // nobody can know that a node has lost the link whose speaker is away, or never heard anybody there
 		looks := n.offers && !n.joined && could.planner.claim(s.addr).Node == n.name // for its peers, before it answers for more than it did
-		if o := w.node(n.place(s.addr)); o != nil && !o.speaking() || n.offers && !n.driver.met || looks {
+		if o := w.node(n.place(s.addr)); o != nil && !(o.speaking() && o.offers) || n.offers && !n.driver.met || looks {
 			span.since = w.now
 		}
 	}
@@ -167,6 +167,10 @@ func (w *simWorld) checkGap(s *simService) {
 // checkStranger looks for a speaker that answers for an address that a host on its link had before.
 func (w *simWorld) checkStranger() {
 	for _, n := range w.nodes {
+		// An owner that has never heard anybody takes its link for an empty one, and the address for free.
+		if n.speaking() && !n.driver.met && n.planner.Decision(w.stranger).Owner == n.name {
+			w.forgot = true
+		}
 		if n.place(w.stranger) != "" && w.lan.works(n.lan) && n.lan.island == 0 && !w.forgot {
 			w.breaks("%s answers for %s, which is a stranger's", n.name, w.stranger)
 		}

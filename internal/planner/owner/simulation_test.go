@@ -76,6 +76,19 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// In these histories, a host has an address first, and a node with a dead link cannot hear it.
+func TestDeadLinkDoesNotProveThatAnAddressIsFree(t *testing.T) {
+	for story, seed := range map[string]uint64{
+		"the Service is created again after the owner's link has returned": 12774,
+		"the owner restarts, and its stand-in has the dead link":           15168,
+		"a stand-in follows an owner whose link was dead":                  18652,
+	} {
+		if w := runHistory(seed, false); w.broken != "" || !w.stranger.IsValid() {
+			t.Errorf("%s (-simulation.seed %d, the host has %v): %s", story, seed, w.stranger, w.broken)
+		}
+	}
+}
+
 // runHistory lives through one history, until it ends or a rule is broken.
 func runHistory(seed uint64, record bool) *simWorld {
 	w := newSimWorld(seed, record)
