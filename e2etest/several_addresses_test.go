@@ -18,6 +18,7 @@ import (
 func TestAddingAndRemovingAnAddressAffectsNoOther(t *testing.T) {
 	belongsTo(t, lightPart)
 	svc, all := serviceWithThreeAddresses(t, "growing", 83)
+	owners(t, all) // speakers that see different requests can choose different first owners
 	requestAddresses(t, svc, all[1:])
 	tr := startTraffic(t, all[1:], 10)
 	for _, addrs := range [][]netip.Addr{all, all[1:]} {
