@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/util/retry"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/install"
@@ -71,8 +72,17 @@ func TestSpeakerWritesOnlyItsOwnObjects(t *testing.T) {
 	}
 	n1, noPod := client(t, speakerToken(t, "n1")), client(t, unbound.Status.Token)
 	// With dryRun=All, the API server checks each request and writes nothing.
-	put := func(c *herald.Client, s v1beta1.AnnouncementSlice) error {
-		return c.Herald.Put().Resource(herald.ResourceAnnouncementSlices).Name(s.Name).Param("dryRun", "All").Body(&s).Do(t.Context()).Error()
+	// An update is repeated if the running speaker has written the object meanwhile.
+	put := func(c *herald.Client, node string) error {
+		return retry.RetryOnConflict(retry.DefaultRetry, func() error {
+			const resource = herald.ResourceAnnouncementSlices
+			var s v1beta1.AnnouncementSlice
+			if err := admin.Herald.Get().Resource(resource).Name(other.Name).Do(t.Context()).Into(&s); err != nil {
+				t.Fatal(err)
+			}
+			s.NodeName = node
+			return c.Herald.Put().Resource(resource).Name(s.Name).Param("dryRun", "All").Body(&s).Do(t.Context()).Error()
+		})
 	}
 	post := func(c *herald.Client, name, node string) error {
 		s := &v1beta1.AnnouncementSlice{NodeName: node}
@@ -83,14 +93,15 @@ func TestSpeakerWritesOnlyItsOwnObjects(t *testing.T) {
 		return c.Herald.Delete().Resource(resource).Name(name).Param("dryRun", "All").Do(t.Context()).Error()
 	}
 	status := func(c *herald.Client, node string) error {
-		s, err := speaker(t.Context(), admin, node)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c.Herald.Put().Resource(herald.ResourceSpeakers).Name(node).SubResource("status").Param("dryRun", "All").Body(s).Do(t.Context()).Error()
+		return retry.RetryOnConflict(retry.DefaultRetry, func() error {
+			s, err := speaker(t.Context(), admin, node)
+			if err != nil {
+				t.Fatal(err)
+			}
+			update := c.Herald.Put().Resource(herald.ResourceSpeakers).Name(node).SubResource("status")
+			return update.Param("dryRun", "All").Body(s).Do(t.Context()).Error()
+		})
 	}
-	changed := other
-	changed.NodeName = "n1"
 	for _, tc := range []struct {
 		name string
 		err  error
@@ -98,8 +109,8 @@ func TestSpeakerWritesOnlyItsOwnObjects(t *testing.T) {
 	}{
 		{"create a slice of its own node", post(n1, "n1-99", "n1"), ""},
 		{"update its own Speaker", status(n1, "n1"), ""},
-		{"update a slice of another node", put(n1, other), "can write only AnnouncementSlices with this nodeName"},
-		{"change the node of another node's slice to its own", put(n1, changed), "can write only AnnouncementSlices with this nodeName"},
+		{"update a slice of another node", put(n1, "n2"), "can write only AnnouncementSlices with this nodeName"},
+		{"change the node of another node's slice to its own", put(n1, "n1"), "can write only AnnouncementSlices with this nodeName"},
 		{"create a slice of another node", post(n1, "n2-99", "n2"), "can write only AnnouncementSlices with this nodeName"},
 		{"create a slice with the name of another node", post(n1, "n2-99", "n1"), "named n1- and a number"},
 		{"update the Speaker of another node", status(n1, "n2"), "can write only the Speaker with the same name"},
