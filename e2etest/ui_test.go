@@ -74,16 +74,26 @@ func serveWebPage(t *testing.T, flags ...string) string {
 // The owner of an address dies while the web page is open. The page shows the move, and the causes of heraldctl status.
 func TestWebPageShowsMove(t *testing.T) {
 	belongsTo(t, lightPart)
+	waitForGossip(t)
 	addr := addresses(service(t, app.Service{Name: "looked-at", Selects: "testapp"}))[0].String()
 	p := browser.Open(t, serveWebPage(t), 1100, "light")
 	const entries = `[...document.querySelectorAll("#services .entries tr")]`
 	at := fmt.Sprintf(entries+`.find(r => r.cells[0].innerText === %q)?.querySelector(".nodes").innerText`, addr)
+	// Only an address whose owner the other nodes know can "move". They know it when they have reached the Service.
 	var owner string
-	within(t, 10*time.Second, func(context.Context) error {
-		if owner = browser.Eval[string](p, at+` ?? ""`); owner == "" {
-			return errors.New("the page does not show the owner of " + addr)
+	within(t, 30*time.Second, func(ctx context.Context) (err error) {
+		if owner, err = currentOwner(ctx, netip.MustParseAddr(addr)); err != nil {
+			return err
+		}
+		if shown := browser.Eval[string](p, at+` ?? ""`); shown != owner || !strings.Contains(p.Text(), "looked-at Reachable") {
+			return fmt.Errorf("the page does not show that %s is reachable on %s:\n%s", addr, owner, p.Text())
 		}
 		return nil
+	})
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("%s was on %s, and the page shows: %s", addr, owner, p.Text())
+		}
 	})
 	// The page shows the move as soon as there is an event, and the new owner when its speaker has reported the address.
 	eventShown := p.When(fmt.Sprintf(`document.getElementById("events").innerText.includes("%s moved from node %s")`, addr, owner))
