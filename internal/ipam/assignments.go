@@ -84,6 +84,9 @@ func (t *allocation) meets(req *service.Request, h *holder) bool {
 // with the current prefix, and may need both for days.
 func (t *allocation) outdated() bool { return t.owner != t.pool && t.pool.IsOutdated(t.addr) }
 
+// showsSlot reports whether the order of a Service's status shows which slot the allocation fills.
+func (t *allocation) showsSlot() bool { return !t.onlyPorts }
+
 // freesQuota reports whether the quota count of a holder's namespace drops when it releases the allocation.
 func (t *allocation) freesQuota(h *holder) bool {
 	return !t.onlyPorts && !t.outdated() && !t.sharedIn(h.key.Namespace, h)

@@ -56,7 +56,7 @@ func (a *Allocator) arrange(h *holder, parts []*service.Request, f family) {
 		for _, moves := range []bool{false, true} { // if equal addresses changed places, each write would cause another
 			for i, part := range parts[:len(slots)] {
 				j := slices.IndexFunc(left, func(t *allocation) bool {
-					first := t.onlyPorts && likeness == meeting // as after a restart, if a request names its pool twice
+					first := !t.showsSlot() && likeness == meeting // as after a restart, if a request names its pool twice
 					return (moves || first || t == h.at(slot{f, i})) && a.likeness(t, part, h) == likeness
 				})
 				if slots[i] == nil && j >= 0 {
