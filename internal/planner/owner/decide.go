@@ -167,7 +167,9 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 		a.inUse, a.since, a.unheard = p.announced(a, claimant, c.Taken, now), now, false
 	}
 	a.decision, a.contested = c.New, false
-	p.updateUnheard(a, now)
+	if a.isNew(now) {
+		a.updateUnheard(p.candidatesOf(a).Candidate(c.New.Owner), now)
+	}
 	if c.New.AnsweredBy(p.self) {
 		p.scopes[a.addr] = c.New.Scope
 	} else {
@@ -300,13 +302,13 @@ func (p *Planner) announced(a *address, claimant string, taken election.Reason, 
 	return !p.started && claimant == p.self && p.wasStoodInFor(a)
 }
 
+// isNew reports whether an address has an owner that may not yet have found it free.
+func (a *address) isNew(now time.Time) bool {
+	return a.decision.Owner != "" && !a.inUse && (a.unheard || now.Sub(a.since) < provenTime+silenceTime)
+}
+
 // updateUnheard notes whether the owner of a new address can hear an answer to its probe.
-func (p *Planner) updateUnheard(a *address, now time.Time) {
-	isNew := !a.inUse && (a.unheard || now.Sub(a.since) < provenTime+silenceTime)
-	if !isNew || a.decision.Owner == "" {
-		return
-	}
-	owner := p.candidatesOf(a).Candidate(a.decision.Owner)
+func (a *address) updateUnheard(owner *election.Candidate, now time.Time) {
 	silent := owner != nil && owner.LinkSilent
 	if a.unheard && !silent {
 		a.since = now // it probes again

@@ -37,8 +37,9 @@ func (p *Planner) isProven(a *address, why election.Reason, now time.Time) bool 
 		return p.hears(a, earliest(a.vacant.since, now.Add(-heardLately)))
 	}
 	answer, g := p.answers[a.addr], p.cluster.Gone[a.claim.Node]
-	conflict := g != nil && slices.Contains(g.Health.Held, a.addr) && answer.MAC != (network.MAC{}) && !p.cluster.IsNode(answer.MAC)
-	if answer.Free || conflict { // the owner had already left the address to a host outside of the cluster
+	unused := g != nil && (!a.inUse || slices.Contains(g.Health.Held, a.addr))
+	conflict := unused && answer.MAC != (network.MAC{}) && !p.cluster.IsNode(answer.MAC)
+	if answer.Free || conflict { // a host outside of the cluster has the address, and the owner did not use it
 		return true
 	}
 	if !p.answersElsewhere(a) {

@@ -132,7 +132,7 @@ func (d *simDriver) probe(addr netip.Addr, u *simUse, times int, take bool) {
 			d.lose(addr, u, who)
 		case left > 0:
 			d.n.later(simProbeInterval, func() { ask(left - 1) })
-		case !d.hearing: // silence proves nothing
+		case !d.hearing && d.met: // silence proves nothing, unless the link has always been empty
 			d.n.later(simAskAgain, func() { ask(simProbes) })
 		default:
 			u.answers, u.heldBy = true, ""

@@ -65,7 +65,7 @@ type simNode struct {
 	told     time.Duration                // when it changed last
 	sees     map[string]network.Member    // the others
 	absent   map[string]time.Duration     // until when the absence of another one lasts, or has lasted
-	knew     map[string]time.Duration     // since when that is known
+	knew     map[string]time.Duration     // since when it knows that another one is away or dead
 	since    map[netip.Addr]time.Duration // when the owner of an address changed last
 	planning bool                         // a plan is due
 	began    time.Duration                // when it was started
@@ -338,6 +338,9 @@ func (n *simNode) observe(o *simNode) {
 		delete(n.sees, o.name)
 	}
 	after, has := n.sees[o.name]
+	if had && !has {
+		n.knew[o.name] = n.w.now
+	}
 	if has != had || after.Away != before.Away || len(after.Health.Interfaces) != len(before.Health.Interfaces) {
 		state := "dead"
 		if after.Away {

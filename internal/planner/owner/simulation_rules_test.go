@@ -241,6 +241,9 @@ func (w *simWorld) checkAbsences(n *simNode) {
 		if _, sees := n.sees[p.name]; sees || p == n || !together(p) || p.offering() {
 			continue
 		}
+		if w.now < n.knew[p.name]+2*simSync { // it has not completed an exchange since it lost the member
+			continue
+		}
 		others, know := 0, 0
 		for _, o := range w.nodes {
 			if o == n || o == p || !o.speaking() || !n.talks(o) {

@@ -82,6 +82,7 @@ func TestDeadLinkDoesNotProveThatAnAddressIsFree(t *testing.T) {
 		"the Service is created again after the owner's link has returned": 12774,
 		"the owner restarts, and its stand-in has the dead link":           15168,
 		"a stand-in follows an owner whose link was dead":                  18652,
+		"the owner drains, and returns before another node has claimed":    46435,
 	} {
 		if w := runHistory(seed, false); w.broken != "" || !w.stranger.IsValid() {
 			t.Errorf("%s (-simulation.seed %d, the host has %v): %s", story, seed, w.stranger, w.broken)
