@@ -245,7 +245,7 @@ func (a *Announcer) handleSilence(ifname string, begins bool) {
 	}()
 }
 
-// Remind announces all addresses once more, soon. A node that could not be reached may have announced them too, and
+// Remind announces all addresses again, soon. A node that could not be reached may have announced them too, and
 // neighbors would use its MAC until the next refresh.
 func (a *Announcer) Remind() {
 	a.mu.Lock()

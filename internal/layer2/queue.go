@@ -90,7 +90,7 @@ type entry struct {
 	probed    bool
 	deadline  time.Time // when the time for answers to its probes ends
 	deferred  int       // how often that time was extended
-	reminds   bool      // its next announcement is a reminder
+	reminders int       // how many are still to be sent
 	contested bool      // another host claims it
 	at        time.Time
 	class     int
@@ -176,13 +176,16 @@ func (q *queue) retake(addr netip.Addr, now time.Time) {
 	}
 }
 
-// remind moves the next refresh of all addresses to the near future. A probe follows each: it makes a node that gossip
-// still lacks give the address up.
+// remind announces all addresses in the near future, in two rounds. The first one updates the neighbors as fast as the
+// rate limit allows. The second one has probes, which make a node that gossip still lacks give its addresses up.
 func (q *queue) remind(now time.Time) {
 	at := now.Add(q.jitter(remindDelay))
 	for _, e := range q.entries {
-		e.reminds = e.class == refresh
-		if e.reminds && at.Before(e.at) {
+		if e.class != refresh {
+			continue
+		}
+		e.reminders = 2
+		if at.Before(e.at) {
 			q.move(e, refresh, at)
 		}
 	}
@@ -259,8 +262,8 @@ func (q *queue) advance(e *entry, now time.Time) step {
 	s := step{subject: e.subject, n: e.n}
 	// The first announcement of an address that was taken over is not delayed by probes. A later probe finds a host
 	// that had the address all along, or a kernel that answers itself.
-	s.probe = s.n >= 0 && !q.noProbes && (e.contested || e.reminds || s.n == verified && !e.probed)
-	e.reminds = false
+	s.probe = s.n >= 0 && !q.noProbes && (e.contested || e.reminders == 1 || s.n == verified && !e.probed)
+	e.reminders = max(0, e.reminders-1)
 	e.n++
 	switch {
 	case s.n < 0:
@@ -276,6 +279,8 @@ func (q *queue) advance(e *entry, now time.Time) step {
 		q.move(e, repeat, now.Add(q.jitter(repeats[s.n])))
 	case e.contested:
 		q.move(e, repeat, now.Add(defendInterval+q.jitter(defendInterval/5)))
+	case e.reminders > 0:
+		q.move(e, refresh, now.Add(q.interval))
 	default:
 		q.move(e, refresh, now.Add(q.jitter(q.refresh)))
 	}

@@ -61,14 +61,14 @@ func TestQueue(t *testing.T) {
 			q.remove(subject{addr: a})
 			q.remove(subject{addr: a})
 		}, ms(200), ms(70_000), []sent{{ms(500), b, 2}, {ms(1000), b, 3}, {ms(2000), b, 4}, {ms(62_000), b, 5}}},
-		"a reminder announces all addresses once more, and delays no new one": {func(q *queue) {
+		"a reminder announces all addresses twice, and delays no new one": {func(q *queue) {
 			q.add(a, start)
 			drain(q, start, 0, ms(30_000))
 			q.remind(start.Add(ms(30_000)))
 			q.remind(start.Add(ms(30_500)))
 			q.add(b, start.Add(ms(30_500)))
 			q.remind(start.Add(ms(30_600)))
-		}, ms(30_600), ms(35_000), []sent{{ms(30_600), b, 0}, {ms(30_700), b, 1}, {ms(31_000), a, 5}, {ms(31_100), b, 2}, {ms(31_600), b, 3}, {ms(32_600), b, 4}}},
+		}, ms(30_600), ms(35_000), []sent{{ms(30_600), b, 0}, {ms(30_700), b, 1}, {ms(31_000), a, 5}, {ms(31_002), a, 6}, {ms(31_100), b, 2}, {ms(31_600), b, 3}, {ms(32_600), b, 4}}},
 		"a new address is probed three times before it is announced": {func(q *queue) { probe(q, a, 0) }, 0, ms(400),
 			[]sent{{0, a, -3}, {ms(100), a, -2}, {ms(200), a, -1}, {ms(300), a, 0}, {ms(400), a, 1}}},
 		"if another host has it, it is probed again later": {func(q *queue) {
@@ -287,17 +287,22 @@ func TestRateLimitAndRefreshAreConfigurable(t *testing.T) {
 }
 
 // While one node returns from a partition, another one with the same address can be cut off. Only a probe makes that one yield.
-func TestReminderIsFollowedByOneProbe(t *testing.T) {
+func TestProbesFollowTheRemindersOfAllAddresses(t *testing.T) {
 	start := time.Now()
 	q := newQueue(Config{}, exact)
 	q.add(netip.MustParseAddr("192.0.2.100"), start)
+	q.add(netip.MustParseAddr("192.0.2.101"), start)
 	drain(q, start, 0, 30*time.Second)
-	returned := start.Add(30 * time.Second)
-	q.remind(returned)
-	if s, _ := q.next(returned.Add(remindDelay)); !s.probe {
-		t.Errorf("the reminder is %+v, want a probe after it", s)
+	now := start.Add(30 * time.Second)
+	q.remind(now)
+	var probed []bool
+	for end := now.Add(2*remindDelay + q.refresh); now.Before(end); {
+		s, wait := q.next(now)
+		if now = now.Add(wait); wait == 0 {
+			probed = append(probed, s.probe)
+		}
 	}
-	if s, _ := q.next(returned.Add(remindDelay + q.refresh)); !s.addr.IsValid() || s.probe {
-		t.Errorf("the next refresh is %+v, want one without a probe", s)
+	if want := []bool{false, false, true, true, false, false}; !slices.Equal(probed, want) {
+		t.Errorf("until the next refresh, the announcements have probes: %v, want %v", probed, want)
 	}
 }
