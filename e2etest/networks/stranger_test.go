@@ -1,6 +1,8 @@
 package networks
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"syscall"
 	"testing"
@@ -8,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/planner/owner"
 )
 
@@ -39,13 +42,13 @@ func TestTheGatewaysAddressStaysItsOwn(t *testing.T) {
 	}
 
 	// Other nodes learn of the end of a drain by gossip. Until then, they disagree about the next owner, and an address can
-	// move twice. So a drain ends only when that node is the only one left.
+	// move twice. So a drain ends only when all other speakers know that they are drained.
 	for i, n := range nodes {
 		w = s.watch().waitForReplies()
+		s.drain(n)
 		if i == len(nodes)-1 {
 			s.api.EditNode(nodes[0], func(node *corev1.Node) { delete(node.Annotations, owner.AnnotationDrain) })
 		}
-		s.api.EditNode(n, func(node *corev1.Node) { node.Annotations = map[string]string{owner.AnnotationDrain: "true"} })
 		w.waitUntilGone(n)
 		w.check(leaves(n))
 	}
@@ -64,4 +67,16 @@ func TestTheGatewaysAddressStaysItsOwn(t *testing.T) {
 	s.waitForRing()
 	w.waitUntilGone(holder)
 	w.check(leaves(holder))
+}
+
+// drain drains a node, and waits until its speaker knows that.
+func (s *scene) drain(name string) {
+	s.Helper()
+	s.api.EditNode(name, func(node *corev1.Node) { node.Annotations = map[string]string{owner.AnnotationDrain: "true"} })
+	wait.Within(s, patience, func(context.Context) error {
+		if sp := s.api.Speaker(name); sp == nil || !sp.Status.Draining {
+			return fmt.Errorf("the speaker on %s does not report its drain", name)
+		}
+		return nil
+	})
 }
