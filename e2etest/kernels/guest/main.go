@@ -118,7 +118,8 @@ func processor() []string {
 	if hasKVM() {
 		return []string{"-accel", "kvm", "-cpu", "host", "-smp", "2"}
 	}
-	return []string{"-accel", "tcg", "-cpu", "Westmere", "-icount", "shift=0"}
+	// With CMPXCHG16B in qemu 7.2, Linux 6.12 can panic in kmalloc with corrupt processor flags.
+	return []string{"-accel", "tcg", "-cpu", "Westmere,-cx16", "-icount", "shift=0"}
 }
 
 // hasKVM reports whether KVM can run a guest. Some virtual machines have /dev/kvm without support by the processor, and
