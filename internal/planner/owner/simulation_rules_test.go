@@ -167,8 +167,8 @@ func (w *simWorld) checkGap(s *simService) {
 // checkStranger looks for a speaker that answers for an address that a host on its link had before.
 func (w *simWorld) checkStranger() {
 	for _, n := range w.nodes {
-		// An owner that has never heard anybody takes its link for an empty one, and the address for free.
-		if n.speaking() && !n.driver.met && n.planner.Decision(w.stranger).Owner == n.name {
+		// A speaker that has never heard anybody takes its link for an empty one, and the address for free.
+		if n.speaking() && !n.driver.met && n.planner.Decision(w.stranger).AnsweredBy(n.name) {
 			w.forgot = true
 		}
 		if n.place(w.stranger) != "" && w.lan.works(n.lan) && n.lan.island == 0 && !w.forgot {
