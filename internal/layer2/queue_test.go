@@ -68,7 +68,8 @@ func TestQueue(t *testing.T) {
 			q.remind(start.Add(ms(30_500)))
 			q.add(b, start.Add(ms(30_500)))
 			q.remind(start.Add(ms(30_600)))
-		}, ms(30_600), ms(35_000), []sent{{ms(30_600), b, 0}, {ms(30_700), b, 1}, {ms(31_000), a, 5}, {ms(31_002), a, 6}, {ms(31_100), b, 2}, {ms(31_600), b, 3}, {ms(32_600), b, 4}}},
+		}, ms(30_600), ms(35_000),
+			[]sent{{ms(30_600), b, 0}, {ms(30_700), b, 1}, {ms(31_000), a, 5}, {ms(31_002), a, 6}, {ms(31_100), b, 2}, {ms(31_600), b, 3}, {ms(32_600), b, 4}}},
 		"a new address is probed three times before it is announced": {func(q *queue) { probe(q, a, 0) }, 0, ms(400),
 			[]sent{{0, a, -3}, {ms(100), a, -2}, {ms(200), a, -1}, {ms(300), a, 0}, {ms(400), a, 1}}},
 		"if another host has it, it is probed again later": {func(q *queue) {
