@@ -181,7 +181,7 @@ const intro = `# Troubleshooting
 
 ` + "`heraldctl status`" + ` shows which Services are unreachable, the causes and the solutions. ` + "`heraldctl explain service NAME`" + `
 checks every step of one Service, and ` + "`heraldctl doctor`" + ` Herald itself. This page explains their messages.
-Names of Services, pools and nodes in them are examples.
+Names of Services, pools and nodes in them are examples. [The installation](install.md) builds heraldctl.
 
 | symptom | section |
 |---|---|
