@@ -274,8 +274,8 @@ func (s *transcript) unnoticed(manifest, tag string, lan, routed []netip.Addr) {
 	for _, a := range lan {
 		owners = append(owners, s.owner(a))
 	}
-	onLAN, behind := s.use("client", lan, held), s.use("remote", routed, held)
 	control := s.past("client", "lan")
+	onLAN, behind := s.use("client", lan, held), s.use("remote", routed, held)
 	hops := s.nextHops(routed[0])
 	s.kubectl("apply", "--server-side", "-f", manifest)
 	s.settled(tag)
