@@ -23,8 +23,24 @@ type inquiry struct {
 	to           MAC
 	began, asked time.Time // first and last probe
 	linkWorked   bool      // the link worked at the last probe: a host had been heard since the probe before
+	repeated     bool      // the last probe was not the first
 	free         bool
 	mac          MAC // of the host that answered last
+}
+
+// recordProbe records that a probe is sent now.
+func (q *inquiry) recordProbe(n *neighbors, now time.Time) {
+	q.linkWorked = n.answered(q.asked)
+	q.repeated = !q.asked.Before(q.began)
+	q.asked = now
+}
+
+// reachedLink reports whether hosts were heard before and after a probe. Otherwise, a missing answer proves nothing.
+func (q *inquiry) reachedLink(n *neighbors) bool {
+	if !q.repeated { // a busy node leaves probes out, and the link may have failed just before the only one
+		return q.linkWorked && n.heard.After(q.asked)
+	}
+	return q.linkWorked && n.answered(q.asked)
 }
 
 // Ask replaces the open Questions. Each address is probed at once, and then about every second while its Question is
@@ -129,7 +145,7 @@ func (p *port) handleUnanswered(addr netip.Addr, now time.Time) (changed bool) {
 	if !ok {
 		return false
 	}
-	if !q.linkWorked || !p.neighbors.answered(q.asked) { // a missing answer proves nothing if no host was heard before and after the probe
+	if !q.reachedLink(&p.neighbors) {
 		if now.Sub(q.began) < settleInterval {
 			p.queue.probe(subject{addr, true}, now, 1, true)
 		} else {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -107,6 +108,35 @@ func TestSilentLinkGivesNoAnswer(t *testing.T) {
 	}
 	n.addAddress("lan0", "192.0.2.2/24")
 	answered(t, a, nil, "192.0.2.100")
+}
+
+func TestProbesCountOnlyBetweenSignsOfLife(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		probes, heard []int // in milliseconds
+		want          bool
+	}{
+		{"one probe on a working link", []int{10}, []int{9, 11}, true},
+		{"the link fails just before the only probe", []int{10}, []int{9}, false},
+		{"the link fails just before the first probe", []int{10, 110}, []int{9}, false},
+		{"the link fails just before the second probe", []int{10, 110}, []int{9, 109}, true},
+		{"the link returns after the second probe", []int{100, 200}, []int{9, 201}, false},
+	} {
+		var n neighbors
+		q := inquiry{began: time.Now()}
+		for ms := range 300 {
+			now := q.began.Add(time.Duration(ms) * time.Millisecond)
+			if slices.Contains(c.heard, ms) {
+				n.recordHeard(otherNode.MAC, now)
+			}
+			if slices.Contains(c.probes, ms) {
+				q.recordProbe(&n, now)
+			}
+		}
+		if got := q.reachedLink(&n); got != c.want {
+			t.Errorf("%s: reachedLink = %v, want %v", c.name, got, c.want)
+		}
+	}
 }
 
 // The owner is there, and the link begins to work just after a probe was lost.

@@ -131,7 +131,7 @@ func (p *port) sendProbe(s subject, b []byte) {
 		p.mu.Lock()
 		if q, ok := p.inquiries[s.addr]; ok {
 			takes, to = q.take, q.to
-			q.linkWorked, q.asked = p.neighbors.answered(q.asked), time.Now()
+			q.recordProbe(&p.neighbors, time.Now())
 			neighbors = p.neighbors.prompt(q.asked)
 		}
 		p.mu.Unlock()
