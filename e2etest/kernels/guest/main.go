@@ -118,7 +118,7 @@ func processor() []string {
 	if hasKVM() {
 		return []string{"-accel", "kvm", "-cpu", "host", "-smp", "2"}
 	}
-	// With CMPXCHG16B in qemu 7.2, Linux 6.12 can panic in kmalloc with corrupt processor flags.
+	// In qemu 7.2, Linux 6.12 can panic in kmalloc with corrupt processor flags. The suspected cause is CMPXCHG16B.
 	return []string{"-accel", "tcg", "-cpu", "Westmere,-cx16", "-icount", "shift=0"}
 }
 
