@@ -29,6 +29,7 @@ const (
 	opHeal          = "heal"
 	opKill          = "kill"
 	opShutdown      = "shutdown"
+	opNetworkFirst  = "shutdown-network-first"
 	opHalt          = "halt"
 	opStart         = "start"
 	opPartition     = "partition"
@@ -141,6 +142,8 @@ func (s *supervisor) handle(ctx context.Context, req request) response {
 		err = s.kill(ctx, req.Target)
 	case opShutdown:
 		err = s.shutDown(ctx, req.Target)
+	case opNetworkFirst:
+		err = s.shutDownNetworkFirst(ctx, req.Target)
 	case opHalt:
 		err = s.halt(ctx, req.Target)
 	case opStart:

@@ -296,10 +296,16 @@ func (l *Lab) Kill(ctx context.Context, target string) error {
 	return l.call(ctx, request{Op: opKill, Target: target})
 }
 
-// Shutdown stops a node in order, as systemd does: its containers get SIGTERM, and its network works until all processes
+// Shutdown stops a node in order: its containers get SIGTERM, and its network works until all processes
 // have ended. The kubelet reports nothing of it, as with Kubernetes' default of no graceful node shutdown.
 func (l *Lab) Shutdown(ctx context.Context, node string) error {
 	return l.call(ctx, request{Op: opShutdown, Target: node})
+}
+
+// ShutdownNetworkFirst is like Shutdown, but nothing that the containers send after SIGTERM leaves the node. This is the
+// order of systemd with containerd, whose containers outlive all units, including that of the network.
+func (l *Lab) ShutdownNetworkFirst(ctx context.Context, node string) error {
+	return l.call(ctx, request{Op: opNetworkFirst, Target: node})
 }
 
 // Halt is like Shutdown, but the node's kernel goes on answering, as during maintenance.

@@ -125,6 +125,25 @@ func TestLightLabBehavesLikeARealCluster(t *testing.T) {
 			t.Errorf("a second shutdown: %v", err)
 		}
 		must(t, l.Start(ctx, "n1"))
+	})
+	t.Run("if the network stops first, its pods finish unheard", func(t *testing.T) {
+		_, rest := nextGreeter(t, listener)
+		heard := make(chan struct{})
+		go func() {
+			rest.Read(make([]byte, 1))
+			close(heard)
+		}()
+		began := time.Now()
+		must(t, l.ShutdownNetworkFirst(ctx, "n1"))
+		if took := time.Since(began); took < time.Second {
+			t.Errorf("the node is off after %v, but its pod needs a second to finish", took)
+		}
+		select {
+		case <-heard:
+			t.Error("the pod's goodbye or the end of its connection has left the node")
+		default:
+		}
+		must(t, l.Start(ctx, "n1"))
 		nextGreeter(t, listener)
 	})
 }

@@ -36,6 +36,17 @@ func (s *supervisor) shutDown(ctx context.Context, name string) error {
 	return s.net.power(context.WithoutCancel(ctx), name, false)
 }
 
+// shutDownNetworkFirst stops a node in order. Its links lose the carrier before its containers get SIGTERM.
+func (s *supervisor) shutDownNetworkFirst(ctx context.Context, name string) error {
+	if err := s.checkRunning(name); err != nil {
+		return err
+	}
+	if err := s.net.power(ctx, name, false); err != nil {
+		return err
+	}
+	return s.halt(ctx, name)
+}
+
 // halt ends all processes of a node in order. Its kernel goes on answering.
 func (s *supervisor) halt(ctx context.Context, name string) error {
 	if err := s.checkRunning(name); err != nil {

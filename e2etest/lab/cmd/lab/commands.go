@@ -49,7 +49,7 @@ func root() *cobra.Command {
 		onHost(&name, "block HOST", "Drop all frames in the switch, without a loss of carrier", (*lab.Lab).Block),
 		onHost(&name, "heal [HOST]", "Revert cut and block, or end the partition if no host is given", heal),
 		onHost(&name, "kill NODE", "Power off a node immediately, or kill a process such as n1/kubelet", (*lab.Lab).Kill),
-		onHost(&name, "shutdown NODE", "Stop a node in order: its containers get SIGTERM, and its network goes last", (*lab.Lab).Shutdown),
+		shutdown(&name),
 		onHost(&name, "start NODE", "Power on a node and wait until it is Ready, or start a killed process", (*lab.Lab).Start),
 		partition(&name),
 		onHost(&name, "freeze PROCESS", "Stop a process (SIGSTOP): apiserver, n1/kubelet, or a container such as n1/speaker", (*lab.Lab).Freeze),
@@ -294,6 +294,27 @@ func onHost(name *string, use, short string, do func(*lab.Lab, context.Context, 
 			return do(l, cmd.Context(), strings.Join(args, ""))
 		},
 	}
+}
+
+func shutdown(name *string) *cobra.Command {
+	var networkFirst bool
+	cmd := &cobra.Command{
+		Use:   "shutdown NODE",
+		Short: "Stop a node in order: its containers get SIGTERM, and its network goes last",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			l, err := lab.Open(*name)
+			if err != nil {
+				return err
+			}
+			if networkFirst {
+				return l.ShutdownNetworkFirst(cmd.Context(), args[0])
+			}
+			return l.Shutdown(cmd.Context(), args[0])
+		},
+	}
+	cmd.Flags().BoolVar(&networkFirst, "network-first", false, "stop the network before the containers, as systemd does with containerd")
+	return cmd
 }
 
 func heal(l *lab.Lab, ctx context.Context, host string) error {
