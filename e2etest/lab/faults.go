@@ -52,10 +52,13 @@ func (s *supervisor) start(ctx context.Context, target string) error {
 }
 
 // setFrozen stops or continues a process of the process table, or all processes of the running containers of that name
-// on a node.
+// on a node, or a whole node.
 func (s *supervisor) setFrozen(ctx context.Context, name string, frozen bool) error {
 	if d := s.daemon(name); d != nil {
 		return d.freeze(frozen)
+	}
+	if _, err := findNode(s.hosts, name); err == nil {
+		return s.setPaused(ctx, name, frozen)
 	}
 	if frozen {
 		return s.signalContainers(ctx, name, "STOP")

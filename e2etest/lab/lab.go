@@ -331,12 +331,13 @@ func (l *Lab) HealPartition(ctx context.Context) error {
 }
 
 // Freeze stops a process with SIGSTOP: one that Status lists, such as apiserver or n1/kubelet, or all containers of a
-// name on a node, such as n1/speaker.
+// name on a node, such as n1/speaker. A node, such as n1, pauses like a virtual machine: its kubelet and containers stop,
+// and its links are blocked.
 func (l *Lab) Freeze(ctx context.Context, process string) error {
 	return l.call(ctx, request{Op: opFreeze, Target: process})
 }
 
-// Thaw resumes a frozen process.
+// Thaw resumes a frozen process. For a node, it also heals the links.
 func (l *Lab) Thaw(ctx context.Context, process string) error {
 	return l.call(ctx, request{Op: opThaw, Target: process})
 }

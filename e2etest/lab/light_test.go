@@ -3,11 +3,13 @@ package lab
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -100,6 +102,23 @@ func TestLightLabBehavesLikeARealCluster(t *testing.T) {
 			}
 			return nil
 		})
+	})
+	t.Run("a paused node runs no pod and answers nothing, until it resumes", func(t *testing.T) {
+		for _, step := range []struct {
+			do     func(context.Context, string) error
+			paused bool
+		}{{l.Freeze, true}, {l.Thaw, false}} {
+			must(t, step.do(ctx, "n1"))
+			limit, cancel := context.WithTimeout(ctx, 2*time.Second)
+			_, err := l.Dialer(CP)(limit, "tcp", l.Host("n1").IPv4.String()+":9")
+			cancel()
+			silent := !errors.Is(err, syscall.ECONNREFUSED)
+			status, err := os.ReadFile(path("n1", "/proc/"+pid+"/status"))
+			must(t, err)
+			if stopped := strings.Contains(string(status), "(stopped)"); stopped != step.paused || silent != step.paused {
+				t.Errorf("the pod is stopped: %v, the node is silent: %v, want %v", stopped, silent, step.paused)
+			}
+		}
 	})
 	t.Run("a pod's interface goes with the pod, even if its namespace stays", func(t *testing.T) {
 		ns, err := namespace.Open(namespace.Net, path("n1", "/proc/"+pid+"/ns/net"))

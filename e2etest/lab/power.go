@@ -62,6 +62,28 @@ func (s *supervisor) halt(ctx context.Context, name string) error {
 	return errors.Join(s.terminateContainers(ctx, name), s.killProcesses(name))
 }
 
+// setPaused pauses or resumes a node, as a hypervisor does. Its kernel cannot stop, so the switches drop its frames.
+// The container runtime goes on, because it has to list the containers.
+func (s *supervisor) setPaused(ctx context.Context, node string, paused bool) error {
+	if err := s.checkRunning(node); err != nil {
+		return err
+	}
+	ns, err := s.inHost(node)
+	if err != nil {
+		return err
+	}
+	defer namespace.Close(ns)
+	pids, err := s.containerProcesses(ctx, ns, ".+")
+	if err != nil {
+		return fmt.Errorf("node %s: %w", node, err)
+	}
+	kubelet := s.daemon(onNode(node, procKubelet))
+	if paused {
+		return errors.Join(kubelet.freeze(true), signalProcesses(ctx, ns, "STOP", pids), s.net.block(ctx, node))
+	}
+	return errors.Join(s.net.heal(ctx, node), signalProcesses(ctx, ns, "CONT", pids), kubelet.freeze(false))
+}
+
 // checkRunning returns an error unless the host is a node that is switched on.
 func (s *supervisor) checkRunning(name string) error {
 	if _, err := findNode(s.hosts, name); err != nil {

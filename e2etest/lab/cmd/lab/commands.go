@@ -52,8 +52,8 @@ func root() *cobra.Command {
 		shutdown(&name),
 		onHost(&name, "start NODE", "Power on a node and wait until it is Ready, or start a killed process", (*lab.Lab).Start),
 		partition(&name),
-		onHost(&name, "freeze PROCESS", "Stop a process (SIGSTOP): apiserver, n1/kubelet, or a container such as n1/speaker", (*lab.Lab).Freeze),
-		onHost(&name, "thaw PROCESS", "Resume a frozen process", (*lab.Lab).Thaw),
+		onHost(&name, "freeze PROCESS", "Stop a process (SIGSTOP): apiserver, n1/kubelet, or a container such as n1/speaker. A node pauses like a virtual machine", (*lab.Lab).Freeze),
+		onHost(&name, "thaw PROCESS", "Resume a frozen process or node", (*lab.Lab).Thaw),
 		apiserver(&name), image(&name), tools(),
 	)
 	return cmd
