@@ -143,10 +143,13 @@ func fits(w workload, n *corev1.Node) bool {
 	return labels.SelectorFromSet(w.template.Spec.NodeSelector).Matches(labels.Set(n.Labels))
 }
 
-// place returns the node with the fewest pods of the workload.
+// place returns the node with the fewest current pods of the workload, and among these with the fewest outdated ones.
 func place(w workload, nodes []*corev1.Node) (best string) {
 	count := map[string]int{}
-	for _, p := range slices.Concat(w.current, w.outdated) {
+	for _, p := range w.current {
+		count[p.Spec.NodeName] += len(w.outdated) + 1
+	}
+	for _, p := range w.outdated {
 		count[p.Spec.NodeName]++
 	}
 	for _, n := range nodes {
