@@ -29,6 +29,7 @@ type Deployment struct {
 	Replicas         int
 	NodeSelector     map[string]string
 	TerminationDelay time.Duration // how long a terminating pod keeps serving; 0: the application's default
+	GracePeriod      time.Duration // the least time until a terminating pod is killed
 	StreamInterval   time.Duration // the time between two lines of the stream port; 0: the application's default
 	KeepAlive        time.Duration // the silence after which a pod sends a TCP keepalive; 0: the application's default
 	// ReadinessFailures is how many probes in a row must fail, one each second, until a pod is not ready. Default 1.
@@ -47,7 +48,7 @@ func (d Deployment) Manifest() []byte {
 // GraceSeconds returns a termination grace period that is longer than the termination delay.
 func (d Deployment) GraceSeconds() int {
 	const end, least = 5 * time.Second, 10 * time.Second
-	return int(max(d.TerminationDelay+end, least).Seconds())
+	return int(max(d.TerminationDelay+end, d.GracePeriod, least).Seconds())
 }
 
 // Service describes a Service for a Deployment, with all ports of the application: http 80, echo and echo-udp 7000,
@@ -64,7 +65,9 @@ type Service struct {
 	ExternalTrafficPolicy string // empty: the API server's default
 	TrafficDistribution   string
 	LoadBalancerClass     string
-	NodePort              int // of the http port; 0: allocated
+	SessionAffinity       bool // by ClientIP
+	TCPOnly               bool // leaves out the port echo-udp
+	NodePort              int  // of the http port; 0: allocated
 }
 
 // Manifest returns the Service as YAML.

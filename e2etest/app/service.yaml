@@ -25,9 +25,14 @@ spec:
 {{- if .LoadBalancerClass}}
   loadBalancerClass: {{json .LoadBalancerClass}}
 {{- end}}
+{{- if .SessionAffinity}}
+  sessionAffinity: ClientIP
+{{- end}}
   ports:
   - {name: http, port: 80, targetPort: http{{if .NodePort}}, nodePort: {{.NodePort}}{{end}}}
   - {name: echo, port: 7000, targetPort: echo}
+{{- if not .TCPOnly}}
   - {name: echo-udp, port: 7000, targetPort: echo-udp, protocol: UDP}
+{{- end}}
   - {name: stream, port: 7001, targetPort: stream}
   - {name: grpc, port: 9000, targetPort: grpc}

@@ -28,6 +28,7 @@ func (a *application) handler() http.Handler {
 	mux.HandleFunc("POST /ready", a.setReady)
 	mux.HandleFunc("GET /get", proxy)
 	mux.HandleFunc("GET /stream", a.httpStream)
+	mux.HandleFunc("GET /linger", a.linger)
 	mux.HandleFunc("GET /ws", a.webSocket)
 	mux.HandleFunc("GET /download", download)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -87,6 +88,15 @@ func (a *application) httpStream(w http.ResponseWriter, r *http.Request) {
 			return
 		case <-tick.C:
 		}
+	}
+}
+
+// linger is a request that a terminating pod has to finish. It lasts until the client disconnects.
+func (a *application) linger(w http.ResponseWriter, r *http.Request) {
+	a.unfinished.RLock()
+	defer a.unfinished.RUnlock()
+	if http.NewResponseController(w).Flush() == nil {
+		<-r.Context().Done()
 	}
 }
 

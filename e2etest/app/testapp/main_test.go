@@ -308,6 +308,24 @@ func TestTerminatingPodServesButIsNotReady(t *testing.T) {
 	}
 }
 
+func TestTerminatingPodFinishesALingeringRequest(t *testing.T) {
+	r := start(t, "127.0.0.1", 0)
+	response, err := http.Get(r.url("/linger"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.terminate()
+	select {
+	case err := <-r.ended:
+		t.Fatalf("ended during the request, with %v", err)
+	case <-time.After(100 * time.Millisecond):
+	}
+	response.Body.Close()
+	if err := <-r.ended; err != nil {
+		t.Errorf("ended with %v", err)
+	}
+}
+
 func TestConfigFromEnvironment(t *testing.T) {
 	none, err := configFrom(func(string) string { return "" })
 	if err != nil {
