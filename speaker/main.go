@@ -297,7 +297,9 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 		client := agent.NewClient(p.steeringSocket, p.logger, p.reg)
 		p.running.Go(func() { client.Run(p.parts) })
 		loop.SteerBy(client)
-		ending := sync.OnceValue(func() steering.Ending { return p.cluster.Ending(p.parts, p.Namespace, p.pod) })
+		ending := sync.OnceValue(func() steering.Ending {
+			return p.cluster.Ending(p.parts, p.Namespace, p.pod, speaker.KubeletRuns)
+		})
 		context.AfterFunc(ctx, func() { ending() }) // while the speaker leaves
 		loop.SteerUntil(func() bool { return ending() == steering.Removal })
 		p.closers = append(p.closers, func() {

@@ -70,6 +70,9 @@ func Summarized(s *v1beta1.NodeSummary) Node {
 // because it is false for some seconds whenever the kubelet is restarted.
 func (n Node) Restarts() bool { return n.Name != "" && !n.Cordoned && !n.Draining }
 
+// ShutsDown reports whether the Node is in the state that a kubelet writes during a graceful shutdown.
+func (n Node) ShutsDown() bool { return n.Draining && n.NotReady }
+
 // equal reports whether two versions of a Node lead to the same decisions on announcements.
 func (n Node) equal(o Node) bool {
 	return n.Excluded == o.Excluded && n.NotReady == o.NotReady && n.NetworkUnavailable == o.NetworkUnavailable &&

@@ -3,6 +3,7 @@ package speaker
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"syscall"
 	"time"
@@ -19,10 +20,12 @@ const (
 	answerTimeout = 2 * time.Second // for all requests together
 	deniedPause   = 500 * time.Millisecond
 	deniedTries   = 3
+	kubeletPause  = 300 * time.Millisecond // between two requests to the kubelet
 )
 
-// Ending returns why this speaker is stopped. pod is the name of its pod, or empty if that is unknown.
-func (c *Cluster) Ending(ctx context.Context, namespace, pod string) steering.Ending {
+// Ending returns why this speaker is stopped. pod is the name of its pod, or empty if that is unknown. kubeletRuns is
+// [KubeletRuns] outside of tests.
+func (c *Cluster) Ending(ctx context.Context, namespace, pod string, kubeletRuns func() bool) steering.Ending {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	stays := make(chan bool, 1)
@@ -30,10 +33,35 @@ func (c *Cluster) Ending(ctx context.Context, namespace, pod string) steering.En
 	switch {
 	case c.steeringEnds(ctx, namespace):
 		return steering.Removal
-	case <-stays:
+	case <-stays && c.nodeStops(ctx, kubeletRuns):
 		return steering.Shutdown
 	}
 	return steering.Restart
+}
+
+// nodeStops reports whether the kubelet ends or reports a shutdown before ctx is done. It does neither when only the container
+// runtime restarts.
+func (c *Cluster) nodeStops(ctx context.Context, kubeletRuns func() bool) bool {
+	for {
+		if c.allNodes()[c.node].ShutsDown() || !kubeletRuns() {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(kubeletPause):
+		}
+	}
+}
+
+// KubeletRuns reports whether the kubelet of this node answers at its default health endpoint, healthy or not.
+func KubeletRuns() bool {
+	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Get("http://127.0.0.1:10248/healthz")
+	if err == nil {
+		response.Body.Close()
+	}
+	return err == nil
 }
 
 // podStays reports whether nobody has deleted a pod. An API server that refuses connections has not just done so. It may be

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -66,7 +67,7 @@ func TestSteeringEndsWithItsDaemonSet(t *testing.T) {
 				tc.when(api, d)
 				api.Create("daemonsets", d)
 				synctest.Wait()
-				if got := c.Ending(t.Context(), namespace, "") == steering.Removal; got != tc.ends {
+				if got := c.Ending(t.Context(), namespace, "", nil) == steering.Removal; got != tc.ends {
 					t.Errorf("the steering container is the last one on this node: %t, want %t", got, tc.ends)
 				}
 			})
@@ -103,10 +104,40 @@ func TestSpeakerWhosePodStaysExpectsAShutdown(t *testing.T) {
 			api.Create("pods", &corev1.Pod{ObjectMeta: running})
 			cluster := reads(t, api)
 			c.when(api)
-			if got := cluster.Ending(t.Context(), namespace, c.pod); got != c.want {
+			if got := cluster.Ending(t.Context(), namespace, c.pod, func() bool { return false }); got != c.want {
 				t.Errorf("%s: the ending is %d, want %d", story, got, c.want)
 			}
 			time.Sleep(2 * answerTimeout) // until a slow API server has answered
+		})
+	}
+}
+
+func TestRestartOfTheContainerRuntimeIsNoShutdown(t *testing.T) {
+	const namespace, name = "herald-system", "herald-speaker-x"
+	for story, c := range map[string]struct {
+		kubeletEnds, reports bool // half a second after the speaker's signal
+		want                 steering.Ending
+	}{
+		"the kubelet goes on":                     {want: steering.Restart},
+		"systemd stops the kubelet":               {kubeletEnds: true, want: steering.Shutdown},
+		"the kubelet reports a graceful shutdown": {reports: true, want: steering.Shutdown},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			api, drained := kubetest.New(t), readyNode("n1", "192.0.2.11")
+			drained.Spec.Unschedulable, drained.Annotations = true, map[string]string{cluster.AnnotationDrain: "true"}
+			api.Create("nodes", drained)
+			api.Create("pods", &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
+			source, then := reads(t, api), time.Now().Add(time.Second/2)
+			ending := make(chan steering.Ending, 1)
+			runs := func() bool { return !c.kubeletEnds || time.Now().Before(then) }
+			go func() { ending <- source.Ending(t.Context(), namespace, name, runs) }()
+			if time.Sleep(time.Until(then)); c.reports {
+				stops := corev1.NodeCondition{Type: corev1.NodeReady, Status: corev1.ConditionFalse, Message: "node is shutting down"}
+				api.EditNode("n1", func(n *corev1.Node) { n.Annotations, n.Status.Conditions = nil, []corev1.NodeCondition{stops} })
+			}
+			if got := <-ending; got != c.want {
+				t.Errorf("%s: the ending is %d, want %d", story, got, c.want)
+			}
 		})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -30,6 +32,9 @@ import (
 
 // serviceAccount is the directory with a pod's credentials for the API server.
 const serviceAccount = "/var/run/secrets/kubernetes.io/serviceaccount"
+
+// healthEndpoint is where a kubelet answers health checks by default.
+const healthEndpoint = "127.0.0.1:10248"
 
 // heartbeat is the interval at which a kubelet renews its Lease.
 const heartbeat = 2500 * time.Millisecond
@@ -84,6 +89,12 @@ func (c Kubelet) Run(ctx context.Context) error {
 	if k.network, err = newPodNetwork(c.Pods); err != nil {
 		return err
 	}
+	health, err := net.Listen("tcp", healthEndpoint)
+	if err != nil {
+		return err
+	}
+	defer health.Close()
+	go http.Serve(health, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	go k.sendHeartbeats(ctx)
 	_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
 		ListerWatcher: &cache.ListWatch{
