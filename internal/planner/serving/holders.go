@@ -25,13 +25,34 @@ const returnTime = 3 * steering.Settling
 // off. It gets its share of the connections after a second, but learns only later to which nodes the endpoints have moved.
 const catchUpTime = time.Minute
 
+// cacheTime is how long a client that has missed the announcement of a move can open connections through the former owner.
+// Cisco's routers keep an ARP entry for so long. Reports cannot replace this: the entry may expire just after a connection has opened.
+const cacheTime = 4 * time.Hour
+
 // holders is what this node remembers of the nodes that may have connections to an address. A node holds an address while it can
 // get connections, and then until it reports that it has none, or is dead. So a report that is missing costs hops, and breaks
 // nothing.
 type holders struct {
 	receivers []string             // can get new connections; sorted
 	former    map[string]time.Time // when each one stopped being a receiver
+	owner     string
+	cached    map[string]time.Time // former owners, and until when clients may have their MAC addresses
 	asked     string               // the last search, see askedIn
+}
+
+// setOwner sets the owner, and forgets the former ones that no client can use any more.
+func (h *holders) setOwner(owner string, peers map[string]peer, now time.Time, soon func(time.Time)) {
+	if h.owner != owner && h.owner != "" {
+		h.cached[h.owner] = now.Add(cacheTime)
+	}
+	h.owner = owner
+	for node, until := range h.cached {
+		if peers[node].rules != network.AnsweringRules || !now.Before(until) {
+			delete(h.cached, node)
+		} else {
+			soon(until)
+		}
+	}
 }
 
 // update sets the receivers, and forgets the former ones whose reports are to be trusted.
@@ -68,9 +89,10 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 	index := map[string]int{} // into t.Searches, by its nodes
 	for _, addr := range slices.SortedFunc(maps.Keys(t.Addresses), netip.Addr.Compare) {
 		if s.holders[addr] == nil {
-			s.holders[addr] = &holders{former: map[string]time.Time{}}
+			s.holders[addr] = &holders{former: map[string]time.Time{}, cached: map[string]time.Time{}}
 		}
 		h := s.holders[addr]
+		h.setOwner(s.Owner(addr), s.peers, now, soon)
 		h.update(f.receivers(addr, t.Sets[t.Addresses[addr]]), s.peers, now, soon)
 		if slices.Contains(h.receivers, t.Self) {
 			t.Served[addr] = true
@@ -116,6 +138,9 @@ func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
 // among returns how to search the other holders of an address.
 func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
 	nodes := slices.AppendSeq(slices.Concat(h.receivers, f.silent), maps.Keys(h.former))
+	if h.owner == f.cluster.Self { // their clients come here next
+		nodes = slices.AppendSeq(nodes, maps.Keys(h.cached))
+	}
 	if len(f.returned) > 0 && f.cluster.AllNodes(addr) {
 		nodes = append(nodes, f.returned...)
 	}

@@ -90,8 +90,9 @@ func TestNodeIsAskedUntilItReportsNoConnections(t *testing.T) {
 		want  string
 	}
 	for story, steps := range map[string][]step{
-		"it has no connections": {{0, "n3", nil, ask}, {0, "n1", nil, ask}, {reportTime, "n1", nil, nobody}},
-		"it has some":           {{0, "n3", nil, ask}, {0, "n1", lingers, ask}, {time.Hour, "n1", lingers, ask}, {0, "n1", nil, nobody}},
+		"it has no connections":         {{0, "n3", nil, ask}, {0, "n1", nil, ask}, {cacheTime, "n1", nil, nobody}},
+		"it has some":                   {{0, "n3", nil, ask}, {0, "n1", lingers, ask}, {cacheTime, "n1", lingers, ask}, {0, "n1", nil, nobody}},
+		"a third node gets the address": {{0, "n3", nil, ask}, {0, "n2", nil, "[n2 n3] [] "}, {reportTime, "n2", nil, "[n2] [] "}},
 		"its speaker is away": {{0, "n1", nil, nobody}, {0, "n1", away, ask}, {time.Hour, "n1", starting, ask},
 			{0, "n1", nil, ask}, {returnTime, "n1", nil, nobody}},
 		"it dies, and starts without rules": {
