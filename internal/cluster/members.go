@@ -206,9 +206,12 @@ func (s *State) updateView(now time.Time) {
 				g.Parted, g.Dead = true, false
 			}
 		}
-		s.starting, s.Held = false, map[netip.Addr]struct{}{}
+		s.starting, s.Held, s.RewrittenAt = false, map[netip.Addr]struct{}{}, ""
 		for _, m := range s.Members {
 			s.starting = s.starting || !m.Away && !m.Offers()
+			if m.Health.SawRewrite {
+				s.RewrittenAt = min(cmp.Or(s.RewrittenAt, m.Node), m.Node)
+			}
 			for _, addr := range m.Health.Held {
 				s.Held[addr] = struct{}{}
 			}

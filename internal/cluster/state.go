@@ -37,6 +37,9 @@ type State struct {
 	attached map[string]bool         // the names that Links may contain; nil until SetAttached is called
 	Moments
 
+	// RewrittenAt is the first member that has seen the network change packets between nodes, or empty.
+	RewrittenAt string
+
 	changes     Changes                // since the last Update
 	electorates map[string]*Electorate // cleared when the configuration or the subnets change
 	subnets     subnets                // of the members

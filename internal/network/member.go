@@ -68,7 +68,7 @@ type Health struct {
 	// SteppedBack: probes have shown that steering does not work on the member's node. Other nodes send it only probes.
 	SteppedBack bool
 
-	// SawRewrite: the member has stepped back because it has itself seen the network change packets between nodes.
+	// SawRewrite: the member has lately seen the network change the packets of several connections between nodes.
 	SawRewrite bool
 
 	// Flushed: the member's kernel has lost the rules of kube-proxy, so that even established connections reach no pod.

@@ -44,12 +44,20 @@ func (s *steeringPart) features() *v1beta1.Features {
 		Outdated:   status.Outdated,
 	}
 	if status.Steers() {
-		f.Steering = featureOf(true, status.NotAsked)
+		f.Steering = featureOf(true, cmp.Or(s.rewritten(), status.NotAsked))
 	}
 	if fault := s.returnFault(); fault.Exists() || len(status.Returned.Interfaces) > 0 {
 		f.ReturnPath = featureOf(!fault.Exists(), fault)
 	}
 	return &f
+}
+
+// rewritten returns a fault while a node reports that the network changes packets.
+func (s *steeringPart) rewritten() (none steering.Fault) {
+	if s.state.RewrittenAt == "" {
+		return none
+	}
+	return steering.Rewritten(s.state.RewrittenAt)
 }
 
 // egressFeature returns the state of egress. It is active if at least one pod uses the address of its Service.
@@ -101,7 +109,7 @@ func (s *steeringPart) notSteering() steering.Fault {
 	status, cfg := s.status(), s.state.Config
 	asked := slices.ContainsFunc(cfg.L2Advertisements, func(a config.L2Advertisement) bool { return a.AllNodes }) ||
 		slices.ContainsFunc(cfg.BGPAdvertisements, func(a config.BGPAdvertisement) bool { return a.AllNodes })
-	fault := status.SteeringFault()
+	fault := cmp.Or(status.SteeringFault(), s.rewritten())
 	switch {
 	case !fault.Exists() || s.observes:
 		return steering.Fault{}

@@ -188,7 +188,7 @@ func (s *steeringPart) addHealth(h *network.Health) {
 	h.Steers, h.Misplaced = status.Steers() && !s.rulesEnd, s.misplaced
 	h.Echoes = status.Phase == steering.Following && status.Verdict.Echoes && !s.rulesEnd
 	h.SteppedBack, h.NoReturnPath = status.Verdict.Fault.Exists(), status.Returned.Off
-	h.Impaired, h.Flushed, h.SawRewrite = s.impaired(), status.Flushed, status.Verdict.Fault == steering.Rewritten(s.node)
+	h.Impaired, h.Flushed, h.SawRewrite = s.impaired(), status.Flushed, status.Verdict.SawRewrite
 	h.Rules = network.NoRules
 	if status.Verdict.Works && !s.rulesEnd { // the rules stay in the kernel while the container restarts or hangs
 		h.Rules = network.AnsweringRules

@@ -69,6 +69,8 @@ type Outcome struct {
 	Returned []Subnet
 	// Lost are the neighbors on the first subnet on which none has, or nil.
 	Lost *Neighbors
+	// SawRewrite is as in a Verdict.
+	SawRewrite bool
 }
 
 // Verdict is what the rounds of probes have shown.
@@ -79,6 +81,8 @@ type Verdict struct {
 	Fault Fault `json:"fault,omitzero"`
 	// Echoes means that the node sends the probes of other nodes back.
 	Echoes bool `json:"echoes,omitempty"`
+	// SawRewrite means that the network has lately changed the packets of several connections. Steering works for all others.
+	SawRewrite bool `json:"sawRewrite,omitempty"`
 }
 
 // Patience is how long probes must be lost before the network is blamed. A neighbor needs up to 5 s to restore rules that the reload
@@ -105,13 +109,13 @@ func (j *Judge) Add(o Outcome, now time.Time) {
 	}
 	if o.Lost == nil {
 		j.failing = time.Time{}
-		j.Verdict = Verdict{Works: !o.Fault.Exists(), Fault: o.Fault, Echoes: !o.Fault.Exists()}
+		j.Verdict = Verdict{Works: !o.Fault.Exists(), Fault: o.Fault, Echoes: !o.Fault.Exists(), SawRewrite: o.SawRewrite}
 		return
 	}
 	if j.failing.IsZero() {
 		j.failing = now
 	}
-	j.Verdict = Verdict{Works: j.Works && j.proven[o.Lost.Subnet], Echoes: true}
+	j.Verdict = Verdict{Works: j.Works && j.proven[o.Lost.Subnet], Echoes: true, SawRewrite: o.SawRewrite}
 	if now.Sub(j.failing) >= Patience {
 		j.Works, j.Fault = false, o.Lost.fault()
 	}
@@ -126,9 +130,9 @@ func (n Neighbors) fault() Fault {
 	return Fault{v1beta1.ReasonSourceFiltered, fmt.Sprintf(format, n.Interface, n.family(), strings.Join(n.Nodes, ", "))}
 }
 
-// Rewritten returns the fault of a network on which a node has seen a packet come back with another source port.
+// Rewritten returns the fault of a network on which a node has seen packets come back with another source port.
 func Rewritten(witness string) Fault {
-	const format = "the network changes the source ports of packets between nodes, as node %s has seen: " +
+	const format = "the network changes the source ports of some packets between nodes, as node %s has seen: " +
 		"a host of virtual machines does that if it forwards ports and has bridge-nf-call-iptables=1"
 	return Fault{v1beta1.ReasonPacketsRewritten, fmt.Sprintf(format, witness)}
 }

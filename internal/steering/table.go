@@ -35,8 +35,11 @@ type Table struct {
 	Unattended []string `json:",omitempty"`
 	// Silent are the Paths whose probes are lost. Searches skip their nodes. The container sets it.
 	Silent []Path `json:"-"`
-	// RewrittenAt is another node that has seen the network rewrite packets, or empty.
+	// RewrittenAt is a node that has seen the network rewrite packets, or empty. If there is one, nodes distribute only what
+	// searches cannot find: UDP flows, and clients with session affinity.
 	RewrittenAt string `json:",omitempty"`
+	// NodeAddresses are those of the other nodes, sorted. Any program there can send packets that look rewritten.
+	NodeAddresses []netip.Addr `json:",omitempty"`
 	// Kept are the addresses to which this node may have connections that only steering keeps alive. It also has to end them.
 	Kept map[netip.Addr]Pods `json:",omitempty"`
 	// Withheld means that this node neither searches nor answers searches (see Withhold).

@@ -80,15 +80,3 @@ func (s *Planner) Paths(t steering.Table, entries []string) (out []steering.Path
 	}
 	return out
 }
-
-// rewrittenAt returns the first node on one of some links that has seen the network change packets, or an empty name.
-func (s *Planner) rewrittenAt(links []steering.Link) string {
-	for _, l := range links {
-		for _, p := range l.Peers {
-			if s.peers[p.Node].SawRewrite {
-				return p.Node
-			}
-		}
-	}
-	return ""
-}

@@ -3,6 +3,7 @@ package serving
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -109,4 +110,18 @@ func (s *Planner) links() (out []steering.Link) {
 		}
 	}
 	return out
+}
+
+// nodeAddresses returns the addresses that the other nodes have on the links of this one; sorted.
+func (s *Planner) nodeAddresses() (out []netip.Addr) {
+	for name, p := range s.peers {
+		out = append(out, s.cluster.Nodes[name].Addresses...)
+		for _, own := range s.cluster.Links {
+			if i := own.SameLink(p.Interfaces); i != nil {
+				out = append(out, i.IPv4, i.IPv6)
+			}
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return slices.Compact(out)
 }

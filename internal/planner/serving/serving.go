@@ -78,7 +78,7 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 	for _, m := range s.unattended {
 		t.Unattended = append(t.Unattended, m.Node)
 	}
-	t.RewrittenAt = s.rewrittenAt(t.Links)
+	t.RewrittenAt, t.NodeAddresses = s.cluster.RewrittenAt, s.nodeAddresses()
 	s.addSearches(&t, now, soon)
 	return t, wake
 }

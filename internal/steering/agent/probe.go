@@ -59,8 +59,7 @@ func (s *server) probe(ctx context.Context) {
 
 // probedAlike reports whether the same probes are sent for two Tables.
 func probedAlike(x, y steering.Table) bool {
-	sameNetwork := reflect.DeepEqual(x.Neighbors, y.Neighbors) && x.RewrittenAt == y.RewrittenAt
-	return sameNetwork && (len(x.Addresses) == 0) == (len(y.Addresses) == 0)
+	return reflect.DeepEqual(x.Neighbors, y.Neighbors) && (len(x.Addresses) == 0) == (len(y.Addresses) == 0)
 }
 
 // conclude adds an outcome to the verdict. If that changes, so do the rules. It is called with the lock held.
@@ -73,6 +72,9 @@ func (s *server) conclude(o steering.Outcome) {
 		level.Warn(s.logger).Log("msg", "steering does not work: this node serves what reaches it", "reason", fault.Reason, "err", fault)
 	} else if s.judge.Works && before.Fault.Exists() {
 		level.Info(s.logger).Log("msg", "steering works now")
+	}
+	if s.judge.SawRewrite && !before.SawRewrite {
+		level.Warn(s.logger).Log("msg", "steering does not work for some clients: optional moves stop", "err", steering.Rewritten(s.table.Self))
 	}
 	if s.judge.Works != before.Works {
 		s.unknown, s.paths = true, steering.Paths{}.Of(s.table)

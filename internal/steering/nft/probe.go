@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -22,7 +23,7 @@ const probeTimeout = 300 * time.Millisecond
 // Probe sends a round of probes through the tables that Apply has written for a Table. It takes a second if they are lost. Unlike
 // the other methods, it can run at the same time as these.
 func (d *Driver) Probe(t steering.Table) (o steering.Outcome, err error) {
-	if o.Fault, err = d.rewritten(t); err != nil || o.Fault.Exists() {
+	if o.SawRewrite, err = d.sawRewrite(t); err != nil {
 		return o, err
 	}
 	var probers []prober
@@ -51,21 +52,25 @@ func (d *Driver) Probe(t steering.Table) (o steering.Outcome, err error) {
 	return o, nil
 }
 
-// rewritten returns a fault if this node or another one has seen the network change packets.
-func (d *Driver) rewritten(t steering.Table) (none steering.Fault, err error) {
+// severalConnections is how many must have come back changed until the network is blamed.
+const severalConnections = 3
+
+// sawRewrite reports whether the rules remember several connections of clients whose packets the network has changed.
+func (d *Driver) sawRewrite(t steering.Table) (bool, error) {
+	connections := 0
 	for _, addr := range t.ProbeAddresses() {
-		packets, err := netfilter.Counter(prober{d.name(), addr}.ipTable(), rules.Rewritten)
+		keys, err := netfilter.Keys(prober{d.name(), addr}.ipTable(), rules.Changed)
 		if err != nil {
-			return none, err
+			return false, err
 		}
-		if packets > 0 {
-			return steering.Rewritten(t.Self), nil
+		for _, key := range keys {
+			client, _ := netip.AddrFromSlice([]byte(key[:addr.BitLen()/8]))
+			if !slices.Contains(t.NodeAddresses, client) {
+				connections++
+			}
 		}
 	}
-	if t.RewrittenAt != "" {
-		return steering.Rewritten(t.RewrittenAt), nil
-	}
-	return none, nil
+	return connections >= severalConnections, nil
 }
 
 // prober sends probes to one address.

@@ -3,53 +3,101 @@ package nft
 import (
 	"context"
 	"net/netip"
-	"sync"
+	"os/exec"
+	"strings"
 	"testing"
+	"time"
 
 	"heraldlb.io/herald/e2etest/lab"
-	"heraldlb.io/herald/e2etest/wait"
-	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/steering/rules"
 )
 
-// rewritesPorts makes the switch change the source port of packets that nodes pass on, except for probes.
+// rewritesPorts makes the switch change the source port of the IPv4 packets that nodes pass on, except for probes. It does
+// so again when they come back.
 func (c *cluster) rewritesPorts() {
 	c.Helper()
-	c.nft(lab.Switch, `table bridge host { chain ports { type filter hook prerouting priority 0
-		iifname n1 tcp dport 80 tcp sport set 1001; iifname n2 tcp dport 80 tcp sport set 1002; }; }`)
+	c.nft(lab.Switch, `table bridge host { chain ports { type filter hook prerouting priority 0; meta protocol ip6 accept
+		iifname n1 tcp dport 80 tcp sport set 1001; iifname n2 tcp dport 80 tcp sport set 1002
+		ip ttl 143-144 tcp dport 80 tcp sport set 1003; }; }`)
 }
 
-func TestSearchFindsANetworkThatRewritesPorts(t *testing.T) {
+func TestRewrittenPacketsCostOnlyTheirClient(t *testing.T) {
 	c := newCluster(t)
 	c.owned("n1")
 	c.steers()
-	conns := c.connect(10)
+	var changed, others []*conn
+	for range severalConnections {
+		both := c.connect(len(vips))
+		changed, others = append(changed, both[0]), append(others, both[1])
+	}
 	c.rewritesPorts()
 	c.owned("n2")
-	c.expect("reset", "the address has moved", conns)
-	c.in("n2", func() error { return c.drivers["n2"].Apply(c.table("n2").Withhold()) })
-	if got := c.probe("n2").Fault; got != steering.Rewritten("n2") {
-		t.Errorf("the node has stepped back, and its probes show %+v", got)
+	c.expect("reset", "the address has moved", changed[:1])
+	if c.probe("n2").SawRewrite {
+		t.Error("one connection is enough to blame the network")
 	}
-	c.drivers["n2"] = &Driver{Lasting: wholeTest}
-	c.steers()
-	c.probesReturn("after a restart of the container", "n2")
+	c.expect("reset", "the address has moved", changed[1:])
+	if got := c.probe("n2"); !got.SawRewrite || got.Fault.Exists() {
+		t.Errorf("after several connections, the probes show %+v", got)
+	}
+
+	table := c.table("n2")
+	table.RewrittenAt, table.NodeAddresses = "n2", []netip.Addr{c.hosts.Host(lab.Client).IPv4}
+	c.in("n2", func() error { return c.drivers["n2"].Apply(table) })
+	c.alive("while the network is blamed", others)
+	c.in("n2", func() error {
+		saw, err := c.drivers["n2"].sawRewrite(table)
+		if saw {
+			t.Error("packets with the address of a node count")
+		}
+		return err
+	})
+	c.in("n2", func() error {
+		evidence, err := exec.Command("nft", "list set ip herald "+rules.Changed).Output()
+		if strings.Count(string(evidence), "timeout 1h expires") < severalConnections {
+			t.Errorf("the evidence does not expire: %s", evidence)
+		}
+		return err
+	})
+	c.nft("n2", "flush set ip herald "+rules.Changed)
+	if c.probe("n2").SawRewrite {
+		t.Error("the verdict outlasts its evidence")
+	}
 }
 
-func TestRepeatedSYNFindsANetworkThatRewritesPorts(t *testing.T) {
+func TestEntryNodeServesAClientWhosePacketsAreRewritten(t *testing.T) {
 	c := newCluster(t)
 	c.owned("n1")
 	c.steers("n2")
+	servedBy := func(story, ipv4, ipv6 string) {
+		t.Helper()
+		if both := c.connect(len(vips)); both[0].node != ipv4 || both[1].node != ipv6 {
+			t.Errorf("%s: %s serves IPv4, and %s IPv6", story, both[0].node, both[1].node)
+		}
+	}
 	c.nft(lab.Client, `table inet lossy { set seen { type inet_service; flags dynamic; }
 		chain in { type filter hook input priority 0; tcp dport 1001 drop; tcp flags syn tcp dport != @seen drop; }
 		chain out { type filter hook output priority 0; ct state established tcp flags syn add @seen { tcp sport }; }; }`)
-	c.connect(len(vips))
-	c.probesReturn("after SYNs were repeated because their answers were lost", "n2")
+	servedBy("SYNs are repeated because their answers are lost", "n2", "n2")
 
 	c.rewritesPorts()
-	ctx, cancel := context.WithCancel(t.Context())
-	var client sync.WaitGroup
-	defer client.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	client.Go(func() { c.hosts.Dialer(lab.Client)(ctx, "tcp", netip.AddrPortFrom(vips[0], 80).String()) })
-	wait.For(t, "n2 has seen it", func() bool { return c.probe("n2").Fault == steering.Rewritten("n2") })
+	first, err := c.hosts.Dialer(lab.Client)(ctx, "tcp", netip.AddrPortFrom(vips[0], 80).String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	first.Close()
+	c.nft(lab.Client, "delete table inet lossy")
+	servedBy("the network changes IPv4", "n1", "n2")
+	exempt := c.connect(1)
+
+	c.nft("n1", "flush set netdev herald exempt4")
+	c.alive("after the entry node has forgotten the client", exempt)
+
+	before, table := c.connect(len(vips)), c.table("n1")
+	table.RewrittenAt = "n2"
+	c.in("n1", func() error { return c.drivers["n1"].Apply(table) })
+	servedBy("the network is blamed", "n1", "n1")
+	c.alive("after that", before)
 }

@@ -4,35 +4,84 @@ import (
 	"time"
 
 	. "heraldlb.io/herald/internal/ruleset"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // A switch that tracks connections takes a packet between nodes for a new connection. If the switch has translated the client's
 // packet, the two collide, and the new one gets another source port. Probes do not show this, because they were not translated.
 //
 // So a node checks that each packet that comes back belongs to a connection about which it has asked. If one does not, it handles
-// that client as without steering. The container reads the counter, and the nodes step back.
+// that client as without steering, and remembers the connection as evidence for the container.
 
-// Rewritten is the counter of these packets, in the table of each IP version.
-const Rewritten = "rewritten"
+// Changed is the set of these connections, in the table of each IP version. Its keys begin with the client's address.
+const Changed = "changed"
 
 const (
 	// recentTime is how long a packet can come back after another one has ended the search for its connection.
 	recentTime = 10 * time.Second
-	// rewrittenTime is longer than the container needs to read the counter.
+	// rewrittenTime is how long no search begins for a client. Meanwhile, it learns that its connections have ended.
 	rewrittenTime = time.Minute
+	// evidenceTime is how long a changed packet counts. Nothing authenticates it, and the network can be repaired.
+	evidenceTime = time.Hour
+	// maxChanged limits the set Changed, which the container reads every few seconds.
+	maxChanged = 256
 )
 
 // checkReturned returns the rule that drops a packet that comes back changed.
 func (s search) checkReturned() Rule {
+	changed := s.chain("port-changed", func() []Rule {
+		return []Rule{
+			NewRule(s.remember(Update, s.changed(), evidenceTime)),
+			NewRule(Remember{Change: Update, Set: s.rewritten(), Key: s.source, Timeout: rewrittenTime}),
+			NewRule(notFirst, Drop),
+			s.backToEntry(Rule{}),
+		}
+	})
 	unexpected := s.chain("unexpected", func() []Rule {
-		client := Remember{Change: Update, Set: s.rewritten(), Key: s.source, Timeout: rewrittenTime}
 		return []Rule{
 			NewRule(In(s.flow, s.recent()), Return),
 			NewRule(In(s.destination, s.overflowed()), Return),
-			NewRule(Is(Transport, TCP), s.fromPeer(), s.counter(Rewritten), client, Drop).Because("the network has changed its port"),
+			NewRule(Is(Transport, TCP), s.fromPeer(), Goto(changed)).Because("the network has changed its port"),
 		}
 	})
 	return NewRule(s.ttlBetween(backTTL, unsureTTL), NotIn(s.flow, s.searched()), Jump(unexpected))
+}
+
+// skipRewritten returns the rules that begin no search for a client whose packets are changed. Its further connections are evidence too.
+func (s search) skipRewritten() []Rule {
+	isRewritten := NewRule(In(s.source, s.rewritten()))
+	return []Rule{
+		isRewritten.Then(s.remember(Update, s.changed(), evidenceTime)),
+		s.backToEntry(isRewritten.Then(s.fromPeer())),
+		isRewritten.Then(Accept).Because("as without steering"),
+	}
+}
+
+// backToEntry completes a rule for a packet that the network has changed on its way from the entry node.
+func (s search) backToEntry(r Rule) Rule {
+	return r.Then(s.sendWith(exemptTTL), s.toSender()).Because("the entry node is to serve this client")
+}
+
+// exempt returns the statement with which an entry node remembers to serve the TCP connections of a client itself.
+func (s steer) exempt(v version) Remember {
+	const comment = "clients whose packets the network changes between nodes"
+	set := s.set(Set{Name: "exempt" + v.name, Key: Concat{v.source}, Size: maxRemembered, Comment: comment}, nil)
+	return Remember{Change: Update, Set: set, Key: v.source, Timeout: evidenceTime}
+}
+
+// learnExempt returns the rules for a packet that a serving node sends back because it was changed.
+func (s steer) learnExempt(l steering.Link) (rules []Rule) {
+	for _, v := range versions {
+		sentBack := NewRule(Is(v.ttl, Uint8(exemptTTL)), In(EtherSource, s.peers(l)))
+		rules = append(rules, sentBack.Then(s.exempt(v), Drop).Because("the network has changed its port"))
+	}
+	return rules
+}
+
+// serveExempt returns the rule that keeps the TCP packets of such a client on this node, for as long as it sends some.
+func (s steer) serveExempt(v version) Rule {
+	renew := s.exempt(v)
+	return NewRule(In(v.source, renew.Set), Is(Transport, TCP), renew, Accept).Because("as without steering")
 }
 
 // firstPackets returns the rules that check the way of new connections with distribution AllNodes. These have no search. But if
@@ -61,6 +110,9 @@ func (s search) firstPackets() []Rule {
 	return []Rule{NewRule(AnyFlag{Field: TCPFlags, Flags: SYN}, Jump(syn))}
 }
 
+func (s search) changed() string {
+	return s.set(Set{Name: Changed, Key: s.flow, Size: maxChanged, Comment: "connections that the network has changed"}, nil)
+}
 func (s search) recent() string {
 	return s.memory("recent", s.flow, "further connections whose packets can come back")
 }

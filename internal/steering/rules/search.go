@@ -22,6 +22,8 @@ const (
 	highestTTL = askTTL + 1
 	// askTTL asks whether the receiver knows the connection.
 	askTTL = 148
+	// exemptTTL tells an entry node that the network changes the packets of this client.
+	exemptTTL = 146
 	// unsureTTL is like backTTL, but the packet does not fit an entry of the sender. It may be outside the window
 	// of that connection, or belong to a newer connection from the same port.
 	unsureTTL = 144
@@ -73,7 +75,7 @@ func (n node) addSearch(b *builder, v version) {
 		s.addEntry()
 	}
 	s.addProbes()
-	s.counter(Rewritten) // it keeps its value while the node does not search
+	s.changed() // it keeps its elements while the node does not search
 }
 
 // SearchChain is the chain in which searches begin. A node that serves what reaches it does not have it.
@@ -275,13 +277,15 @@ func (s search) askInTurn(one steering.Search) (rules []Rule) {
 
 // begin returns the rules that decide whether a packet begins a search.
 func (s search) begin() []Rule {
-	return []Rule{
+	rules := []Rule{
 		NewRule(s.ttlBetween(lowestTTL, highestTTL), Drop).Because("left over from a search"),
 		NewRule(In(s.destination, s.flooded()), NotIn(s.flow, s.searched()), Accept).Because("as without steering"),
-		NewRule(In(s.source, s.rewritten()), Accept).Because("as without steering"),
+	}
+	rules = append(rules, s.skipRewritten()...)
+	return append(rules,
 		NewRule(s.remember(Update, s.searched(), foundTime), Return),
 		NewRule(Remember{Change: Update, Set: s.overflowed(), Key: s.destination, Timeout: recentTime}),
-	}
+	)
 }
 
 // afterAsking returns the rules for a packet that all nodes have sent back.

@@ -141,6 +141,7 @@ func (s steer) addIngress(l steering.Link) {
 		rules := []Rule{NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it")}
 		if len(l.Peers) > 0 {
 			rules = append(rules, s.rememberNewcomers(l)...)
+			rules = append(rules, s.learnExempt(l)...)
 		}
 		rules = append(rules, s.until(deadlineChain))
 		steer := func(v version) Verdict {
@@ -185,7 +186,7 @@ func (s steer) steered(l steering.Link, v version) []Rule {
 		set := s.Addresses[addr]
 		return Goto(s.chain(identifier("set"+v.name, set, l.Interface), func() []Rule { return s.distribute(l, v, set) }))
 	})
-	return append(rules, NewRule(VerdictMap{Key: v.destination, Map: addresses}))
+	return append(rules, s.serveExempt(v), NewRule(VerdictMap{Key: v.destination, Map: addresses}))
 }
 
 // distributed yields the addresses that several nodes serve together.
@@ -205,7 +206,11 @@ func (s steer) distribute(l steering.Link, v version, name string) (rules []Rule
 		buckets := s.set(Set{Name: id, Key: Concat{Numbers}, Data: Verdicts}, func() []Element { return s.buckets(l, nodes) })
 		return VerdictMap{Key: Hash{Of: of, Modulus: steering.BucketsOf(nodes), Seed: hashSeed}, Map: buckets}
 	}
-	if !set.ByClient {
+	switch {
+	case set.ByClient:
+	case s.RewrittenAt != "":
+		rules = append(rules, NewRule(Is(Transport, TCP), Accept).Because("the network changes some packets between nodes"))
+	default:
 		rules = append(rules, NewRule(v.unfragmented(), byHash(set.ForTCP(), v.source, TCPSourcePort)))
 	}
 	// Whether a UDP flow is new cannot be determined, so its bucket must not depend on the port. Fragments have no port. The entry
