@@ -114,6 +114,12 @@ spec:
                     by L2, the slice that was written last counts, because a dead node cannot update its slices.
                   format: date-time
                   type: string
+                stays:
+                  description: |-
+                    stays is why the owner keeps the address although its pods, a cordon or an even spread favor another node: "Flows",
+                    "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet" or "PacketsRewritten".
+                  maxLength: 64
+                  type: string
               required:
               - address
               - name
@@ -3130,7 +3136,8 @@ spec:
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
                           "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
                           "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
-                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes, and "PacketsRewritten" while the network
+                          changes the packets of some clients.
                         maxLength: 64
                         type: string
                       state:
@@ -3159,7 +3166,8 @@ spec:
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
                           "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
                           "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
-                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes, and "PacketsRewritten" while the network
+                          changes the packets of some clients.
                         maxLength: 64
                         type: string
                       state:
@@ -3184,7 +3192,8 @@ spec:
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
                           "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
                           "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
-                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes, and "PacketsRewritten" while the network
+                          changes the packets of some clients.
                         maxLength: 64
                         type: string
                       state:

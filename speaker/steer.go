@@ -147,6 +147,10 @@ func (k *kernel) ResetOrphans(t steering.Table) (done steering.Resets, again boo
 	return done, again, err
 }
 
+func (k *kernel) ResetAll(t steering.Table) (steering.Resets, error) {
+	return asAdmin(func() (steering.Resets, error) { return reset.All(t) })
+}
+
 func (k *kernel) ResetBeforeShutdown(t steering.Table) (steering.Resets, error) {
 	return asAdmin(func() (steering.Resets, error) { return reset.BeforeShutdown(t) })
 }
@@ -176,7 +180,11 @@ func (k *kernel) Unanswered(t steering.Table) error {
 }
 
 func (k *kernel) Load(t steering.Table) (steering.Load, error) {
-	return asAdmin(func() (steering.Load, error) { return conntrack.Load(t) })
+	load := conntrack.Load
+	if t.EndsKept {
+		load = reset.Left
+	}
+	return asAdmin(func() (steering.Load, error) { return load(t) })
 }
 
 func (k *kernel) Lingering(t steering.Table) (network.AddressFilter, error) {

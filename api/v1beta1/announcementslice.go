@@ -203,7 +203,26 @@ type Announcement struct {
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Message string `json:"message,omitempty"`
+
+	// stays is why the owner keeps the address although its pods, a cordon or an even spread favor another node: "Flows",
+	// "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet" or "PacketsRewritten".
+	//
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Stays string `json:"stays,omitempty"`
 }
+
+// The values of Announcement.Stays.
+const (
+	StaysFlows            = "Flows"           // UDP or SCTP flows may pass through the owner
+	StaysSessionAffinity  = "SessionAffinity" // the owner may have bound clients to pods
+	StaysPinned           = "Pinned"          // a user has moved the address there, or the speaker has found it there
+	StaysPodReplaced      = "PodReplaced"     // the other node's pod is being replaced
+	StaysPodNotReady      = "PodNotReady"     // the owner has a pod that may become ready
+	StaysMovedOften       = "MovedOften"      // the address has moved often in the last minutes
+	StaysNoSharedSubnet   = "NoSharedSubnet"  // the other node could not pass packets to the owner
+	StaysPacketsRewritten = ReasonPacketsRewritten
+)
 
 // AnnouncementRole is the role of a node in the announcement of an address.
 //

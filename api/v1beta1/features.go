@@ -28,7 +28,8 @@ type Feature struct {
 	// reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
 	// "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
 	// "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
-	// reason "PeerNotAnswering" while it cannot pass packets to some nodes.
+	// reason "PeerNotAnswering" while it cannot pass packets to some nodes, and "PacketsRewritten" while the network
+	// changes the packets of some clients.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	// +optional

@@ -102,6 +102,12 @@ spec:
                     by L2, the slice that was written last counts, because a dead node cannot update its slices.
                   format: date-time
                   type: string
+                stays:
+                  description: |-
+                    stays is why the owner keeps the address although its pods, a cordon or an even spread favor another node: "Flows",
+                    "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet" or "PacketsRewritten".
+                  maxLength: 64
+                  type: string
               required:
               - address
               - name

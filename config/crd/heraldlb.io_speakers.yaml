@@ -238,7 +238,8 @@ spec:
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
                           "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
                           "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
-                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes, and "PacketsRewritten" while the network
+                          changes the packets of some clients.
                         maxLength: 64
                         type: string
                       state:
@@ -267,7 +268,8 @@ spec:
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
                           "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
                           "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
-                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes, and "PacketsRewritten" while the network
+                          changes the packets of some clients.
                         maxLength: 64
                         type: string
                       state:
@@ -292,7 +294,8 @@ spec:
                           reason why the feature is off or unavailable: "NoContainer", "Disabled", "ContainerNotAnswering", "NoKubeProxy",
                           "KernelOptionMissing", "KernelSkipsWrites", "LoopbackBlocked", "SourceFiltered", "PacketsRewritten",
                           "AddressNotUsable" (only for egress), or "PacketFilterNotChanged" for all other errors. Active steering has the
-                          reason "PeerNotAnswering" while it cannot pass packets to some nodes.
+                          reason "PeerNotAnswering" while it cannot pass packets to some nodes, and "PacketsRewritten" while the network
+                          changes the packets of some clients.
                         maxLength: 64
                         type: string
                       state:

@@ -645,6 +645,31 @@ func TestDrainWaitsForAddressesAndConnections(t *testing.T) {
 	})
 }
 
+func TestDrainResetsWhatIsLeftAfterTheTimeout(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		serves := func(n int32) {
+			api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Draining, s.Status.Connections = true, &n })
+		}
+		expect := func(story string, code int, annotation string) {
+			t.Helper()
+			got := run(t, api, "drain", "n2", "--reset-connections", "--timeout", "10s")
+			if value := api.Node("n2").Annotations["heraldlb.io/drain"]; got.code != code || value != annotation {
+				t.Errorf("%s: exit %d, annotation %q, %s%s", story, got.code, value, got.out, got.err)
+			}
+		}
+		serves(7)
+		expect("an address stays", ExitAttention, "true")
+		api.Delete("announcementslices", "", "n2-0")
+		time.AfterFunc(5*time.Second, func() { serves(0) })
+		expect("the connections finish in time", ExitOK, "true")
+		serves(7)
+		expect("the speaker ignores the request", ExitAttention, "reset-connections")
+		time.AfterFunc(15*time.Second, func() { serves(0) })
+		expect("it resets them", ExitOK, "reset-connections")
+	})
+}
+
 func TestMoveAnnotatesTheNodeUntilTheEnd(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		api := cluster(t)

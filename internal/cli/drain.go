@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) drain() *cobra.Command {
-	var undo, wait, ignoreConnections bool
+	var undo, wait, ignoreConnections, resetConnections bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -29,6 +29,10 @@ again, but addresses that moved by ARP and NDP do not return by themselves.`,
 		Args:              takes("the name of one Node", 1, 1),
 		ValidArgsFunction: completeOne(a, nodeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if resetConnections && (undo || ignoreConnections) {
+				return usageError{errors.New("--reset-connections cannot be combined with --undo or --ignore-connections")}
+			}
+			wait = wait || resetConnections
 			if undo && wait {
 				return usageError{errors.New("--undo and --wait are mutually exclusive: addresses that moved do not return by themselves")}
 			}
@@ -57,54 +61,106 @@ again, but addresses that moved by ARP and NDP do not return by themselves.`,
 				_, err := fmt.Fprintf(a.Out, "node %s is draining: see heraldctl announcements --node %[1]s\n", args[0])
 				return err
 			}
-			return a.drained(cmd.Context(), args[0], timeout, ignoreConnections)
+			d := drain{a, args[0]}
+			left, err := d.wait(cmd.Context(), timeout, ignoreConnections)
+			if err != nil {
+				return err
+			}
+			if resetConnections && len(left.announcements) == 0 && left.connections > 0 {
+				return d.resetConnections(cmd.Context(), left.connections)
+			}
+			return d.report(timeout, left)
 		},
 	}
 	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node no longer announces any address and, with steering, serves no connection; exits with 3 if some are left after --timeout")
 	cmd.Flags().BoolVar(&ignoreConnections, "ignore-connections", false, "with --wait, wait only until the addresses have moved")
+	cmd.Flags().BoolVar(&resetConnections, "reset-connections", false,
+		"like --wait, but reset the TCP connections that are left after --timeout, so that their clients connect again")
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait with --wait")
 	return cmd
 }
 
-// drained waits until no announcement directs traffic to a node. Unless they are ignored, it also waits until the
+// drain follows the drain of a node.
+type drain struct {
+	*app
+	node string
+}
+
+// remainder is what still depends on a draining node.
+type remainder struct {
+	announcements []report.Announcement
+	connections   int
+	known         bool // the number of connections
+}
+
+func (r remainder) isEmpty() bool { return len(r.announcements) == 0 && r.known && r.connections == 0 }
+
+// wait waits until no announcement directs traffic to a node. Unless they are ignored, it also waits until the
 // connections that steering keeps there have ended.
-func (a *app) drained(ctx context.Context, node string, timeout time.Duration, ignoreConnections bool) error {
-	var left []report.Announcement
-	var connections int
-	known := true
-	done, err := poll(ctx, announcementPoll, timeout, func(ctx context.Context) (bool, error) {
-		s, _, err := a.snapshot(ctx, want{needed: []part{announcementSlices}, useful: []part{speakers}})
+func (d drain) wait(ctx context.Context, timeout time.Duration, ignoreConnections bool) (remainder, error) {
+	left := remainder{known: true}
+	_, err := poll(ctx, announcementPoll, timeout, func(ctx context.Context) (bool, error) {
+		s, _, err := d.snapshot(ctx, want{needed: []part{announcementSlices}, useful: []part{speakers}})
 		if err != nil {
 			return false, err
 		}
-		left = slices.DeleteFunc(report.Announcements(s, report.Filter{Node: node}), func(a report.Announcement) bool { return !a.Attracts() })
+		all := report.Announcements(s, report.Filter{Node: d.node})
+		left.announcements = slices.DeleteFunc(all, func(a report.Announcement) bool { return !a.Attracts() })
 		if !ignoreConnections {
-			connections, known = connectionsLeft(s, node)
+			left.connections, left.known = connectionsLeft(s, d.node)
 		}
-		return len(left) == 0 && known && connections == 0, nil
+		return left.isEmpty(), nil
 	})
+	return left, err
+}
+
+// resetTimeout is how long a node may need to reset its connections, and to count them again.
+const resetTimeout = time.Minute
+
+// resetConnections asks a drained node to reset its connections, and waits until it has none.
+func (d drain) resetConnections(ctx context.Context, connections int) error {
+	client, _, err := d.client()
 	if err != nil {
 		return err
 	}
-	if done {
-		_, err := fmt.Fprintf(a.Out, "node %s no longer announces any address\n", node)
+	if err := annotate(ctx, client, d.node, owner.AnnotationDrain, owner.DrainAndReset); err != nil {
 		return err
 	}
-	if len(left) > 0 {
-		fmt.Fprintf(a.Out, "after %s, node %s still announces %s, which no other node can announce:\n", timeout, node, report.Count(len(left), "address"))
-		for _, l := range left {
-			fmt.Fprintf(a.Out, "  %s of %s: heraldctl explain service %s\n", l.Address, l.Service, l.Service)
+	fmt.Fprintf(d.Out, "node %s still serves %s: resetting\n", d.node, report.Count(connections, "connection"))
+	left, err := d.wait(ctx, resetTimeout, false)
+	if err != nil {
+		return err
+	}
+	if len(left.announcements) == 0 && left.connections > 0 {
+		fmt.Fprintf(d.Out, "after %s, node %s has not reset %s: upgrade its speaker if it is older than heraldctl, "+
+			"or read the log of its container steering\n", resetTimeout, d.node, report.Count(left.connections, "connection"))
+		return errAttention
+	}
+	return d.report(resetTimeout, left)
+}
+
+// report prints what is left after a wait, and returns errAttention if there is anything.
+func (d drain) report(timeout time.Duration, left remainder) error {
+	if left.isEmpty() {
+		_, err := fmt.Fprintf(d.Out, "node %s no longer announces any address\n", d.node)
+		return err
+	}
+	if len(left.announcements) > 0 {
+		fmt.Fprintf(d.Out, "after %s, node %s still announces %s, which no other node can announce:\n", timeout, d.node, report.Count(len(left.announcements), "address"))
+		for _, l := range left.announcements {
+			fmt.Fprintf(d.Out, "  %s of %s: heraldctl explain service %s\n", l.Address, l.Service, l.Service)
 		}
-		fmt.Fprintln(a.Out, "start a pod on another node, or let the advertisement select one")
+		fmt.Fprintln(d.Out, "start a pod on another node, or let the advertisement select one")
 	}
-	if connections > 0 {
-		fmt.Fprintf(a.Out, "after %s, node %s still serves %s: they break if the node is stopped. "+
-			"To wait for longer, use --timeout; to wait only for the addresses, use --ignore-connections\n",
-			timeout, node, report.Count(connections, "connection"))
+	if left.connections > 0 {
+		fmt.Fprintf(d.Out, "after %s, node %s still serves %s: they break if the node is stopped. "+
+			"To wait for longer, use --timeout; to wait only for the addresses, use --ignore-connections; "+
+			"to end them, use --reset-connections\n",
+			timeout, d.node, report.Count(left.connections, "connection"))
 	}
-	if !known {
-		fmt.Fprintf(a.Out, "after %s, the speaker on node %s has not reported that the node is draining: see heraldctl speakers\n", timeout, node)
+	if !left.known {
+		fmt.Fprintf(d.Out, "after %s, the speaker on node %s has not reported that the node is draining: see heraldctl speakers\n", timeout, d.node)
 	}
 	return errAttention
 }

@@ -18,8 +18,8 @@ type Endpoints struct {
 	Service  types.NamespacedName
 	Family   discoveryv1.AddressType
 	All      []Endpoint
-	Identity uint64            // see Backends
-	Serving  []netip.Addr      // of those that are Ready or Terminating
+	Identity uint64 // see Backends
+	Listed   []Listed
 	UDP      map[string]uint16 // the target ports, by the names of the Service's ports, if there are pods on the speaker's own node
 
 	APIServers []netip.AddrPort // all endpoints, ready or not, if Service is APIService
@@ -34,6 +34,16 @@ type Endpoint struct {
 	Unready     bool         // it is neither ready nor being deleted
 	Terminating bool         // it still serves: kube-proxy uses it if no endpoint of its node is ready (KEP-1669)
 	Pod         []netip.Addr // its addresses, if it is a pod on the speaker's own node
+
+	template uint64 // see templateOf
+}
+
+// Listed is an endpoint in any condition. Its pod exists, and may have connections.
+type Listed struct {
+	Addr    netip.Addr
+	Node    string
+	Serves  bool // kube-proxy can use it
+	Deleted bool // its pod is ending
 }
 
 // byController is the value of the label discoveryv1.LabelManagedBy on EndpointSlices for the pods that a Service selects. Kubernetes' controller
@@ -44,7 +54,7 @@ const byController = "endpointslice-controller.k8s.io"
 func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
 	out := Endpoints{Service: types.NamespacedName{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}, Family: s.AddressType}
 	for _, e := range s.Endpoints {
-		is := Endpoint{Node: ptr.Deref(e.NodeName, ""), Ready: ptr.Deref(e.Conditions.Ready, true)}
+		is := Endpoint{Node: ptr.Deref(e.NodeName, ""), Ready: ptr.Deref(e.Conditions.Ready, true), template: templateOf(e)}
 		is.Unready = !is.Ready && !ptr.Deref(e.Conditions.Terminating, false)
 		is.Terminating = !is.Ready && !is.Unready && ptr.Deref(e.Conditions.Serving, true)
 		out.Identity += identityOf(e)
@@ -55,9 +65,11 @@ func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
 				}
 			}
 		}
-		if (is.Ready || is.Terminating) && len(e.Addresses) > 0 {
+		if len(e.Addresses) > 0 {
 			if addr, err := netip.ParseAddr(e.Addresses[0]); err == nil { // kube-proxy uses only the first one
-				out.Serving = append(out.Serving, addr)
+				out.Listed = append(out.Listed, Listed{
+					Addr: addr, Node: is.Node, Serves: is.Ready || is.Terminating, Deleted: ptr.Deref(e.Conditions.Terminating, false),
+				})
 			}
 		}
 		out.All = append(out.All, is)
@@ -94,6 +106,14 @@ func identityOf(e discoveryv1.Endpoint) uint64 {
 	return election.Mix(election.HashName(ptr.Deref(e.NodeName, "") + " " + name))
 }
 
+// templateOf returns a hash of a pod's name without its last part. It is the same for the pods of one ReplicaSet.
+func templateOf(e discoveryv1.Endpoint) uint64 {
+	if e.TargetRef == nil {
+		return 0
+	}
+	return election.HashName(e.TargetRef.Name[:strings.LastIndex(e.TargetRef.Name, "-")+1])
+}
+
 // EndpointsByService returns the Endpoints of API objects for a program that is not a speaker.
 func EndpointsByService(all []discoveryv1.EndpointSlice) map[types.NamespacedName][]Endpoints {
 	out := map[types.NamespacedName][]Endpoints{}
@@ -114,13 +134,15 @@ func udpPorts(ports []discoveryv1.EndpointPort) map[string]uint16 {
 	return out
 }
 
-func servingIn(all []Endpoints) (out []netip.Addr) {
+func listedIn(all []Endpoints) (out []Listed) {
 	for _, s := range all {
-		out = append(out, s.Serving...)
+		out = append(out, s.Listed...)
 	}
-	slices.SortFunc(out, netip.Addr.Compare)
+	slices.SortFunc(out, byAddr)
 	return out
 }
+
+func byAddr(x, y Listed) int { return x.Addr.Compare(y.Addr) }
 
 // podsIn returns the pods on the speaker's own node, whether or not they are ready.
 func podsIn(slices []Endpoints) map[netip.Addr]string {
@@ -180,6 +202,7 @@ func backendsIn(all []Endpoints, family discoveryv1.AddressType, local bool) (b 
 		if len(ready) == 0 {
 			b.Used = serving
 		}
+		b.Replaced = replacedAmong(b.Used, endpoints)
 		return b
 	}
 	b.Nodes, b.Terminating = map[string]int{}, map[string]struct{}{}
@@ -190,6 +213,31 @@ func backendsIn(all []Endpoints, family discoveryv1.AddressType, local bool) (b 
 		}
 	}
 	return b
+}
+
+// replacedAmong returns the nodes whose pods are all being replaced. A pod is if it is deleted, or if a rolling update has begun
+// to delete the pods of its ReplicaSet.
+func replacedAmong(nodes []string, endpoints []Endpoint) []string {
+	shrinks := map[uint64]bool{} // by template
+	for _, e := range endpoints {
+		if !e.Ready && !e.Unready {
+			shrinks[e.template] = true
+		}
+	}
+	if len(shrinks) == 0 {
+		return nil
+	}
+	rolls := slices.ContainsFunc(endpoints, func(e Endpoint) bool { return !shrinks[e.template] })
+	lasting := nodesOf(endpoints, func(e Endpoint) bool { return e.Ready && !(rolls && shrinks[e.template]) })
+	return without(nodes, lasting)
+}
+
+// without returns the nodes that are not among some others, which are sorted.
+func without(nodes, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool {
+		_, is := slices.BinarySearch(others, node)
+		return is
+	})
 }
 
 // nodesOf returns the node of each endpoint in the cluster that has a property; sorted.

@@ -3,17 +3,24 @@ package cluster
 import (
 	"net/netip"
 	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // Pods describes the pods of all Services that share an address.
 type Pods struct {
-	Used, Unready []string // see Backends; not sorted
-	Identity      uint64
+	Used, Unready, Replaced []string // see Backends; not sorted
+	Identity                uint64
 
 	SameNode, Affinity bool // of any Service
-	UDP                bool // a Service has such a port
-	// Bound means that clients would lose their pod in a move. Each kube-proxy remembers session affinity for itself.
-	Bound bool
+	NotTCP             bool // a Service has a port of another protocol
+}
+
+// SurvivesMoves reports whether steering keeps all traffic to an address when it enters through another node. It finds only TCP
+// connections, and each kube-proxy remembers session affinity for itself. With distribution AllNodes, the entry node decides nothing.
+func (s *State) SurvivesMoves(addr netip.Addr) bool {
+	suffers := func(key types.NamespacedName) bool { return s.Services[key].notTCP || s.Services[key].Affinity }
+	return !slices.ContainsFunc(s.Holders[addr], suffers) || s.AllNodes(addr)
 }
 
 // PodsOf returns the pods behind an address.
@@ -23,12 +30,11 @@ func (s *State) PodsOf(addr netip.Addr) (p Pods) {
 		b := svc.Of(addr)
 		p.Used = append(p.Used, b.Used...)
 		p.Unready = append(p.Unready, b.Unready...)
+		p.Replaced = append(p.Replaced, b.Replaced...)
 		p.Identity += b.Identity
 		p.SameNode = p.SameNode || svc.SameNode
 		p.Affinity = p.Affinity || svc.Affinity
-		p.UDP = p.UDP || len(svc.udp) > 0
-		onePod := len(b.Used)+len(b.Nodes) == 1
-		p.Bound = p.Bound || svc.Affinity && !onePod
+		p.NotTCP = p.NotTCP || svc.notTCP
 	}
 	return p
 }
@@ -43,7 +49,7 @@ func (s *State) BetterOwners(addr netip.Addr) (nodes []string) {
 		if s.Services[key].SameNode {
 			return nil
 		}
-		for _, node := range slices.Compact(slices.Clone(s.Services[key].Of(addr).Used)) {
+		for _, node := range s.Services[key].Of(addr).followed() {
 			services[node]++
 			most = max(most, services[node])
 		}
@@ -60,12 +66,36 @@ func (s *State) BetterOwners(addr netip.Addr) (nodes []string) {
 	return nodes
 }
 
-// IsEndpoint reports whether kube-proxy can forward packets for an address to a pod.
-func (s *State) IsEndpoint(pod, of netip.Addr) bool {
-	for _, key := range s.Holders[of] {
-		if slices.Contains(s.Services[key].Serving, pod) {
-			return true
+// followed returns the nodes with pods, each once. Those whose pods are being replaced count only if there are no others.
+func (b Backends) followed() []string {
+	if len(b.Replaced) == len(b.Used) {
+		return slices.Compact(slices.Clone(b.Used))
+	}
+	return slices.Compact(without(b.Used, b.Replaced))
+}
+
+// ListedAt returns the endpoints of all Services that share an address, sorted by address.
+func (s *State) ListedAt(addr netip.Addr) (out []Listed) {
+	for _, key := range s.Holders[addr] {
+		for _, e := range s.Services[key].Listed {
+			if e.Addr.Is4() == addr.Is4() {
+				out = append(out, e)
+			}
 		}
 	}
-	return false
+	slices.SortFunc(out, byAddr)
+	return out
+}
+
+// Forwards reports whether the connections that a node serves at an address can lead to its own pods, and to those of others.
+func (s *State) Forwards(node string, addr netip.Addr) (toOwn, toOthers bool) {
+	isOwn := func(e Listed) bool { return e.Node == node }
+	isOther := func(e Listed) bool { return e.Node != node }
+	for _, key := range s.Holders[addr] {
+		svc := s.Services[key]
+		hasPods := slices.ContainsFunc(svc.Listed, isOwn)
+		onlyOwn := svc.local || hasPods && !slices.ContainsFunc(svc.Listed, isOther)
+		toOwn, toOthers = toOwn || hasPods, toOthers || !onlyOwn
+	}
+	return toOwn, toOthers
 }

@@ -30,7 +30,7 @@ type Service struct {
 	Affinity   bool           // all connections of a client go to one endpoint
 	SameNode   bool           // trafficDistribution is PreferSameNode: a node with endpoints uses no others
 	Ports      []int32
-	Serving    []netip.Addr // the endpoints that kube-proxy can use, sorted
+	Listed     []Listed // all endpoints, sorted by address
 
 	TCPPorts  []uint16       // that other nodes may try
 	Clients   []netip.Prefix // that may connect; nil for all
@@ -43,6 +43,7 @@ type Service struct {
 	Servers map[netip.AddrPort]uint16
 
 	udp      map[string]uint16 // its UDP ports, by name
+	notTCP   bool              // it has a port of another protocol
 	local    bool              // externalTrafficPolicy is Local
 	selector bool              // it has one
 }
@@ -56,6 +57,8 @@ type Backends struct {
 	// With externalTrafficPolicy Cluster, Used has the node of each endpoint that kube-proxy uses: the ready ones, or else those that
 	// terminate. Unready has the node of each endpoint that may become ready. Both are sorted.
 	Used, Unready []string
+	// Replaced are those of Used whose pods are all being replaced.
+	Replaced []string
 	// Identity changes when an endpoint is added or removed, but not with its conditions. It is 0 without endpoints.
 	Identity uint64
 }
@@ -87,13 +90,15 @@ func ServiceOf(svc *corev1.Service, observes bool) Service {
 	out.Egress, _ = service.Egress(svc)
 	for _, p := range svc.Spec.Ports {
 		out.Ports = append(out.Ports, p.Port)
+		isTCP := p.Protocol == "" || p.Protocol == corev1.ProtocolTCP
+		out.notTCP = out.notTCP || !isTCP
 		if p.Protocol == corev1.ProtocolUDP {
 			if out.udp == nil {
 				out.udp = map[string]uint16{}
 			}
 			out.udp[p.Name] = uint16(p.Port)
 		}
-		if svc.Annotations[service.AnnotationTry] != "false" && (p.Protocol == "" || p.Protocol == corev1.ProtocolTCP) {
+		if svc.Annotations[service.AnnotationTry] != "false" && isTCP {
 			out.TCPPorts = append(out.TCPPorts, uint16(p.Port))
 		}
 	}
@@ -122,7 +127,7 @@ func (s Service) With(endpoints []Endpoints) Service {
 		s.Pods, s.Servers = podsIn(endpoints), serversIn(endpoints, s.udp)
 	}
 	if len(s.Held) > 0 {
-		s.Serving = servingIn(endpoints)
+		s.Listed = listedIn(endpoints)
 	}
 	if len(endpoints) == 0 && !s.selector {
 		// What serves it is not in the Kubernetes API. Cilium's gateways are an example.
@@ -151,13 +156,15 @@ func (b Backends) endsOn(node string) bool {
 func (s Service) equal(o Service) bool {
 	return s.UID == o.UID && s.Affinity == o.Affinity && s.Egress == o.Egress && maps.Equal(s.Pods, o.Pods) && maps.Equal(s.Servers, o.Servers) && slices.Equal(s.Ports, o.Ports) &&
 		slices.Equal(s.TCPPorts, o.TCPPorts) && slices.Equal(s.Clients, o.Clients) && s.Unreached == o.Unreached &&
-		slices.Equal(s.Serving, o.Serving) && s.SameNode == o.SameNode && maps.Equal(s.udp, o.udp) && slices.Equal(s.OnNodes, o.OnNodes) &&
+		s.notTCP == o.notTCP && s.local == o.local &&
+		slices.Equal(s.Listed, o.Listed) && s.SameNode == o.SameNode && maps.Equal(s.udp, o.udp) && slices.Equal(s.OnNodes, o.OnNodes) &&
 		slices.Equal(s.Held, o.Held) && s.IPv4.equal(o.IPv4) && s.IPv6.equal(o.IPv6) && maps.Equal(s.Labels, o.Labels)
 }
 
 func (b Backends) equal(o Backends) bool {
 	return b.Anywhere == o.Anywhere && maps.Equal(b.Nodes, o.Nodes) && maps.Equal(b.Terminating, o.Terminating) &&
-		slices.Equal(b.Used, o.Used) && slices.Equal(b.Unready, o.Unready) && b.Identity == o.Identity
+		slices.Equal(b.Used, o.Used) && slices.Equal(b.Unready, o.Unready) && slices.Equal(b.Replaced, o.Replaced) &&
+		b.Identity == o.Identity
 }
 
 // addrs returns the addresses, each once.

@@ -14,6 +14,9 @@ import (
 // service without cordoning it.
 const AnnotationDrain = "heraldlb.io/drain"
 
+// DrainAndReset is the value of AnnotationDrain that also resets the node's connections, once it announces no address.
+const DrainAndReset = "reset-connections"
+
 // drainTaints are the taints of a node that is about to be removed.
 var drainTaints = []string{
 	"ToBeDeletedByClusterAutoscaler",

@@ -132,7 +132,7 @@ var containerReasons = []reason{
 		"let the nodes' ports on the switch or hypervisor send from any address, or remove the container"},
 	{v1beta1.ReasonPacketsRewritten, "the network changes the ports of packets between nodes",
 		"set net.bridge.bridge-nf-call-iptables and -ip6tables to 0 on the nodes' host, or route instead of forwarding ports; " +
-			"then restart the speakers"},
+			"then wait for an hour, or restart the speakers"},
 	{v1beta1.ReasonPacketFilterNotChanged, "any other error", readSteeringLog},
 }
 

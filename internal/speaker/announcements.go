@@ -61,6 +61,7 @@ func (s *shared) announcements(addr netip.Addr, conflicts []layer2.Conflict, ses
 // owned returns the report on an address that this node owns. It is not announced on links where another host had it first.
 func (s *shared) owned(d owner.Decision, conflicts []layer2.Conflict) v1beta1.Announcement {
 	a := v1beta1.Announcement{Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolL2, Interfaces: s.interfacesIn(d.Scope, d.Addr)}
+	a.Stays = s.owner.WhyKept(d.Addr)
 	first, _ := slices.BinarySearchFunc(conflicts, d.Addr, func(c layer2.Conflict, addr netip.Addr) int { return c.Addr.Compare(addr) })
 	for _, c := range conflicts[first:] {
 		if c.Addr != d.Addr {

@@ -88,7 +88,7 @@ func TestAddressStaysWhileALivingPodHasUDPFlows(t *testing.T) {
 		{"the pod is here", []string{"a@n1"}, false, false, false},
 		{"it is replaced, and the flows are not known", []string{"a@n1!", "b@n2"}, false, true, false},
 		{"the old pod has some", []string{"a@n1!", "b@n2"}, true, true, false},
-		{"it is gone", []string{"b@n2"}, true, true, true},
+		{"it is gone, and the other one is new", []string{"b@n2"}, true, false, true},
 	} {
 		if p.container.status.Counted = step.counted; step.counted {
 			p.container.status.Load = flowsToA
@@ -97,6 +97,23 @@ func TestAddressStaysWhileALivingPodHasUDPFlows(t *testing.T) {
 			t.Errorf("%s: the container counts: %t; misplaced are %v", step.story, p.container.counts, p.health.Misplaced)
 		}
 	}
+}
+
+func TestDrainResetsConnectionsOnlyOnRequestAndAfterTheLastAddress(t *testing.T) {
+	p := newPodLoop(t, 1)
+	expect := func(story, annotation string, resets bool) {
+		t.Helper()
+		n1 := readyNode("n1", "192.0.2.11")
+		n1.Annotations = map[string]string{cluster.AnnotationDrain: annotation}
+		p.source.Give(cluster.News{Nodes: nodesOf(n1, readyNode("n2", "192.0.2.12"))})
+		if p.step(); p.container.table.EndsKept != resets {
+			t.Errorf("%s: connections are reset: %t", story, !resets)
+		}
+	}
+	expect("the node still owns the address", cluster.DrainAndReset, false)
+	p.ring.(*fakeRing).heard = []gossip.Claim{{Addr: shopAddress, Node: "n2", Epoch: 9}}
+	expect("the drain is an ordinary one", "true", false)
+	expect("the user asks", cluster.DrainAndReset, true)
 }
 
 // Allocated bytes stand for the cost, because times vary.

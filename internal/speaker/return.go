@@ -39,6 +39,14 @@ func (s *shared) entries() (names []string) {
 	return names
 }
 
+// likelyEntries is like entries. If no router is on a link, requests come by the default route.
+func (s *shared) likelyEntries() []string {
+	if known := s.entries(); len(known) > 0 {
+		return known
+	}
+	return s.published.exits
+}
+
 // returnFault returns why answers follow the routes of this node although it has several ways.
 func (s *steeringPart) returnFault() steering.Fault {
 	status := s.status()

@@ -1,12 +1,12 @@
 package speaker
 
 import (
-	"net/netip"
 	"slices"
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/bgp"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/serving"
 	"heraldlb.io/herald/internal/steering"
@@ -25,21 +25,21 @@ type Steering interface {
 // steeringPart distributes connections to the nodes that serve them.
 type steeringPart struct {
 	basePart
-	driver    Steering       // nil if there is none
-	wake      time.Time      // when to update the table although nothing happens; zero for never
-	table     steering.Table // the last one
-	kept      keptBy         // what table.Kept follows from
-	drained   bool           // this node was being drained at the last updateCount
-	misplaced []netip.Addr   // see network.Health
-	egress    []serving.Egress
-	relays    bool // this node may have to pass on answers to pods of other nodes
-	returned  bool // answers have left by the way of their requests since this speaker was started
+	driver   Steering       // nil if there is none
+	wake     time.Time      // when to update the table although nothing happens; zero for never
+	table    steering.Table // the last one
+	kept     keptBy         // what table.Kept follows from
+	drained  bool           // this node was being drained at the last updateCount
+	egress   []serving.Egress
+	relays   bool // this node may have to pass on answers to pods of other nodes
+	returned bool // answers have left by the way of their requests since this speaker was started
 }
 
 // keptBy says to which addresses this node may have kept connections.
 type keptBy struct {
 	lingering network.AddressFilter
 	draining  bool
+	ends      bool // see steering.Table.EndsKept
 }
 
 // SteerBy makes the loop steer connections to the nodes that serve them. It must be called right before Run.
@@ -56,7 +56,11 @@ func (s *steeringPart) wakeup() (<-chan struct{}, func()) {
 	return s.driver.Changed(), nil
 }
 
-func (s *steeringPart) read(*changes) { s.published.steering = s.status() }
+func (s *steeringPart) read(*changes) {
+	status := s.status()
+	s.published.steering = status
+	s.owner.SetFlows(status.Flows, status.Counted)
+}
 
 // status returns what the container does.
 func (s *steeringPart) status() steering.Status {
@@ -91,6 +95,7 @@ func (s *steeringPart) update(c *changes) time.Time {
 		due = true
 	}
 	if due || c.steering || c.ring || c.moved || c.Nodes != nil || c.Config != nil || s.changesTable(c) {
+		s.serving.SetExits(s.published.exits)
 		t, wake := s.serving.Update(c.now)
 		s.wake, s.published.served = wake, t.Served
 		t.Egress, s.egress = s.serving.Egress(t.Links, c.now)
@@ -123,18 +128,10 @@ func (s *steeringPart) changesEgress(c *changes) bool {
 
 // updateCount has the container count what this node serves while a user or a misplaced address waits for that.
 func (s *steeringPart) updateCount() {
-	if draining := s.keptBy().draining; draining != s.drained {
+	needsFlows, anew := s.owner.WantsFlows()
+	if draining := s.keptBy().draining; anew || draining != s.drained {
 		s.drained = draining
-		s.driver.Count(false) // a count from before a drain must not end it
-	}
-	status, needsFlows := s.status(), false
-	s.misplaced = nil
-	if status.Steers() {
-		s.misplaced = s.owner.Misplaced(func(addr netip.Addr) bool {
-			needsFlows = true
-			lives := func(pod netip.Addr) bool { return s.state.IsEndpoint(pod, addr) }
-			return !status.Counted || slices.ContainsFunc(status.Flows[addr], lives)
-		})
+		s.driver.Count(false) // an earlier count must neither end a drain nor allow a move
 	}
 	s.driver.Count(needsFlows || s.mayStopSoon())
 }
@@ -144,19 +141,23 @@ func (s *steeringPart) mayStopSoon() bool {
 	return s.keptBy().draining || s.state.Nodes[s.node].Cordoned
 }
 
-// likelyEntries returns the interfaces on which requests arrive. If no router is on a link, they come by the default route.
-func (s *steeringPart) likelyEntries() []string {
-	if known := s.entries(); len(known) > 0 {
-		return known
-	}
-	return s.published.exits
-}
-
 // leave tells the container which connections to reset if the node shuts down.
 func (s *steeringPart) leave(bgp.Departure) { s.updateKept() }
 
 func (s *steeringPart) keptBy() keptBy {
-	return keptBy{s.status().Lingering, s.draining || s.state.Nodes[s.node].Draining}
+	n := s.state.Nodes[s.node]
+	ends := n.Annotations[cluster.AnnotationDrain] == cluster.DrainAndReset && !s.attracts()
+	return keptBy{s.status().Lingering, s.draining || n.Draining, ends}
+}
+
+// attracts reports whether this node announces any address for itself.
+func (s *steeringPart) attracts() bool {
+	for _, scope := range s.owner.Announced() {
+		if !scope.IsStandIn() {
+			return true
+		}
+	}
+	return len(s.routes.Routes()) > 0
 }
 
 // updateKept updates the last table if this node keeps the connections to other addresses.
@@ -169,7 +170,7 @@ func (s *steeringPart) updateKept() {
 // steer completes a table, and passes it to the container.
 func (s *steeringPart) steer(t steering.Table) {
 	s.kept = s.keptBy()
-	t.Kept = s.serving.Kept(t, s.kept.lingering, s.kept.draining)
+	t.Kept, t.EndsKept = s.serving.Kept(t, s.kept.lingering, s.kept.draining), s.kept.ends
 	s.table = t
 	s.driver.Steer(t)
 }
@@ -185,7 +186,10 @@ func (s *steeringPart) addHealth(h *network.Health) {
 	}
 	status := s.status()
 	h.Ports, h.Lingering, h.Outdated = s.serving.SourcePorts(), status.AlsoHeld(), status.Outdated
-	h.Steers, h.Misplaced = status.Steers() && !s.rulesEnd, s.misplaced
+	h.Steers, h.Misplaced = status.Steers() && !s.rulesEnd, nil
+	if status.Steers() {
+		h.Misplaced = s.owner.Misplaced()
+	}
 	h.Echoes = status.Phase == steering.Following && status.Verdict.Echoes && !s.rulesEnd
 	h.SteppedBack, h.NoReturnPath = status.Verdict.Fault.Exists(), status.Returned.Off
 	h.Impaired, h.Flushed, h.SawRewrite = s.impaired(), status.Flushed, status.Verdict.SawRewrite

@@ -45,7 +45,8 @@ const (
 	Restart Ending = iota
 	// Removal: no other steering container follows on this node.
 	Removal
-	// Shutdown: nobody has deleted the pod. If its steering container is stopped too, the node shuts down.
+	// Shutdown: nobody has deleted the pod, and the kubelet has ended or reports a shutdown. If the steering container is stopped
+	// too, the node shuts down.
 	Shutdown
 )
 
@@ -53,7 +54,7 @@ const (
 type Load struct {
 	// Connections is the number of TCP connections that would break with the node.
 	Connections int `json:"connections,omitempty"`
-	// Flows has the pods with lasting UDP flows, by the address of their Service.
+	// Flows has the pods with flows of other protocols, by the address of their Service.
 	Flows map[netip.Addr][]netip.Addr `json:"flows,omitempty"`
 }
 

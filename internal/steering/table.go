@@ -42,6 +42,8 @@ type Table struct {
 	NodeAddresses []netip.Addr `json:",omitempty"`
 	// Kept are the addresses to which this node may have connections that only steering keeps alive. It also has to end them.
 	Kept map[netip.Addr]Pods `json:",omitempty"`
+	// EndsKept means that a user has asked to reset these connections now.
+	EndsKept bool `json:",omitempty"`
 	// Withheld means that this node neither searches nor answers searches (see Withhold).
 	Withheld bool `json:"-"`
 	Egress   Egress
@@ -50,8 +52,8 @@ type Table struct {
 
 // Pods are the pods behind an address. Both lists are sorted.
 type Pods struct {
-	Serving []netip.Addr `json:",omitempty"` // on any node
-	OnNode  []netip.Addr `json:",omitempty"` // on this node, whether or not they serve
+	Listed []netip.Addr `json:",omitempty"` // in an EndpointSlice, ready or not
+	OnNode []netip.Addr `json:",omitempty"` // those of them on this node
 }
 
 // EntryNode replaces the name of a set: the entry node serves the address.

@@ -36,6 +36,7 @@ func (e *explainer) announcement(held []service.Held) {
 			}
 		}
 		e.connections(o)
+		e.placement(o.Addr)
 		e.dependence(scene, o)
 		e.currentAnnouncements(h.Addr)
 		e.clients(h.Addr)

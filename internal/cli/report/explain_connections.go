@@ -51,7 +51,7 @@ func (e *explainer) breakingConnections(addr netip.Addr) {
 	for _, sp := range e.Speakers {
 		switch f := sp.Status.Features; {
 		case f == nil || !e.owns(sp.Name, addr):
-		case f.Steering.Reason == v1beta1.ReasonPeerNotAnswering:
+		case f.Steering.State == v1beta1.FeatureActive && f.Steering.Reason != "":
 			step.add(fmt.Sprintf("can break when they move to node %s: %s", sp.Name, f.Steering.Message))
 		case f.Steering.State == v1beta1.FeatureUnavailable:
 			step.add(fmt.Sprintf("break when they move, because node %s does not steer: %s", sp.Name, f.Steering.Message))
@@ -60,6 +60,36 @@ func (e *explainer) breakingConnections(addr netip.Addr) {
 	if step.Text != "" {
 		e.step(step)
 	}
+}
+
+// whyItStays has the text for each value of v1beta1.Announcement.Stays.
+var whyItStays = map[string]string{
+	v1beta1.StaysFlows:            "a move would break UDP or SCTP flows. It moves when these have ended, or its only pod is replaced",
+	v1beta1.StaysSessionAffinity:  "a move would end the session affinity of its clients. It moves when its only pod is replaced",
+	v1beta1.StaysPinned:           "a user has moved it there, or the speaker has restarted. It can move when a pod is deleted, or the node is cordoned",
+	v1beta1.StaysPodReplaced:      "the pods on other nodes are being replaced",
+	v1beta1.StaysPodNotReady:      "it waits for up to a minute for a pod there that is not ready",
+	v1beta1.StaysMovedOften:       "it has moved five times in five minutes",
+	v1beta1.StaysNoSharedSubnet:   "a move would break connections, because the nodes share no subnet",
+	v1beta1.StaysPacketsRewritten: "a move would break connections, because the network changes packets between nodes",
+}
+
+// placement describes why an address stays with its owner although another node would be better.
+func (e *explainer) placement(addr netip.Addr) {
+	if owner, reason := e.stays(addr); reason != "" {
+		why := fmt.Sprintf("stays on node %s: %s", owner, cmp.Or(whyItStays[reason], reason))
+		e.step(Step{Title: "Placement", Address: addr.String(), Verdict: VerdictOK, Text: why})
+	}
+}
+
+// stays returns the owner of an address and its reason, if it reports one.
+func (e *explainer) stays(addr netip.Addr) (owner, reason string) {
+	for _, a := range e.announced {
+		if a.source.Addr == addr && a.source.Stays != "" {
+			return a.Node, a.source.Stays
+		}
+	}
+	return "", ""
 }
 
 // dependence describes with which nodes a new connection would end, and how to leave only that of its pod.
@@ -77,7 +107,7 @@ func (e *explainer) dependence(scene planner.Scene, o planner.Outlook) {
 	step := Step{Title: "Dependencies", Address: o.Addr.String(), Verdict: VerdictOK, Text: "only the node of a connection's pod"}
 	if backends.Anywhere && len(forwarding) > 0 {
 		step.Text = "the node of a connection's pod, and the one that forwards it there: " + text.First(forwarding, 5)
-		step.add("to leave only the pod's node, " + withoutForwarding(scene, o, svc, pods))
+		step.add("to leave only the pod's node, " + e.withoutForwarding(scene, o, svc, pods))
 	}
 	e.step(step)
 }
@@ -96,7 +126,7 @@ func nodesWithNewConnections(o planner.Outlook) []string {
 }
 
 // withoutForwarding returns what to do so that connections to a Service with policy Cluster are served by the nodes of their pods.
-func withoutForwarding(scene planner.Scene, o planner.Outlook, svc cluster.Service, pods []string) string {
+func (e *explainer) withoutForwarding(scene planner.Scene, o planner.Outlook, svc cluster.Service, pods []string) string {
 	const local = "set externalTrafficPolicy: Local in the Service"
 	eligible := announcingToRouters(o)
 	for _, v := range o.Verdicts {
@@ -106,14 +136,16 @@ func withoutForwarding(scene planner.Scene, o planner.Outlook, svc cluster.Servi
 	}
 	allSteer := !slices.ContainsFunc(scene.Members, func(m network.Member) bool { return !m.Health.Steers })
 	onlyOwnerServes := !o.AllNodes && len(o.BGP) == 0
+	_, reason := e.stays(o.Addr)
+	mayMove := reason == "" || reason == v1beta1.StaysPinned
 	switch others := difference(pods, eligible); {
 	case len(others) > 0:
 		return "run the pods on nodes that can announce the address, and not on " + text.First(others, 5)
 	case len(o.Services) > 1:
 		return "give the Service an address of its own, or run the pods of all Services at this address on one node"
-	case !allSteer:
+	case !allSteer || reason == v1beta1.StaysPacketsRewritten || reason == v1beta1.StaysNoSharedSubnet:
 		return local
-	case onlyOwnerServes && len(pods) == 1 && o.FollowsPods && scene.Stays(o.Addr, pods[0]) == election.Fit:
+	case mayMove && onlyOwnerServes && len(pods) == 1 && o.FollowsPods && scene.Stays(o.Addr, pods[0]) == election.Fit:
 		return fmt.Sprintf("run heraldctl move %s --to %s", o.Addr, pods[0])
 	}
 	var settings []string

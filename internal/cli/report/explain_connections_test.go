@@ -36,6 +36,8 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 		want string
 	}{
 		{func() { addPod("n2"); moveTo("n1") }, "forwards it there: n1 [to leave only the pod's node, run heraldctl move 192.0.2.1 --to n2]"},
+		{func() { s.AnnouncementSlices[0].Announcements[0].Stays = v1beta1.StaysFlows }, "stays on node n1: a move would break UDP"},
+		{func() {}, "[to leave only the pod's node, set distribution: AllNodes in the advertisement]"},
 		{func() { moveTo("n2") }, onlyPod},
 		{func() { addPod("n3") }, "set distribution: AllNodes in the advertisement and trafficDistribution: PreferSameNode in the Service]"},
 		{func() { lan.Spec.Distribution = v1beta1.DistributionAllNodes }, "n2, n3 [to leave only the pod's node, set trafficDistribution"},

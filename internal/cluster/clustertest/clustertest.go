@@ -41,13 +41,16 @@ func WithPods(svc *corev1.Service, pods ...string) cluster.Service {
 		name, node, _ := strings.Cut(strings.TrimRight(pod, "?!"), "@")
 		e := plannertest.Endpoint(node, new(!unready && !terminating), new(!unready))
 		e.Conditions.Terminating, e.Addresses = &terminating, []string{PodAddress(name).String()}
+		e.TargetRef = &corev1.ObjectReference{Name: name}
 		slice.Endpoints = append(slice.Endpoints, e)
 	}
 	return cluster.ServiceOf(svc, true).With([]cluster.Endpoints{cluster.EndpointsOf(slice, "")})
 }
 
-// PodAddress is the address of a pod of WithPods, whose name is a letter.
-func PodAddress(name string) netip.Addr { return netip.AddrFrom4([4]byte{10, 244, 0, name[0]}) }
+// PodAddress is the address of a pod of WithPods, by the last letter of its name.
+func PodAddress(name string) netip.Addr {
+	return netip.AddrFrom4([4]byte{10, 244, 0, name[len(name)-1]})
+}
 
 // Holds is a Service with these addresses from pool "lan".
 func Holds(b cluster.Backends, addrs ...string) cluster.Service {

@@ -240,8 +240,8 @@ func (p *Planner) setWake(a *address, now time.Time) {
 			sooner(parted)
 		}
 	}
-	if pl := &a.placement; pl.why != election.Fit && !pl.due {
-		sooner(pl.dueAt(p.self))
+	if until := a.placement.hold.until; !until.IsZero() {
+		sooner(until)
 	}
 	if d := a.dispute; d != nil {
 		over := d.until.Add(disputeMemory)

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/election"
 )
 
 // This file decides when an address leaves an owner that could keep it: for its pods, because of a cordon, or for an even spread.
-// Only the owner knows whether a user has put the address there, and whether it has UDP flows. So it reports the address as
+// Only the owner knows whether a user has put the address there, and whether traffic would suffer. So it reports the address as
 // misplaced, and an heir that finds the same claims it. If their information differs, nothing moves.
 
 const (
@@ -26,17 +27,30 @@ const (
 	movesTime = 5 * time.Minute
 )
 
+// misplacements are the addresses that this node owns and should not keep, and what holds them back.
+type misplacements struct {
+	state     *cluster.State
+	misplaced map[netip.Addr]*address
+	flows     flowCount
+
+	// At the last change of nodes:
+	schedulable bool   // this node had no cordon
+	rewrittenAt string // see cluster.State
+}
+
 // placement is what decides whether an address follows its pods.
 type placement struct {
 	known    bool // pods was set
 	pods     cluster.Pods
-	nodes    []string  // see cluster.State.BetterOwners
-	siblings string    // see cluster.State.Siblings
-	allNodes bool      // the distribution. Then the owner does not decide which node serves a client
-	changed  time.Time // when a pod was last added or removed
+	served   []servedPod // sorted by address
+	survives bool        // see cluster.State.SurvivesMoves
+	nodes    []string    // see cluster.State.BetterOwners
+	siblings string      // see cluster.State.Siblings
+	allNodes bool        // the distribution. Then the owner does not decide which node serves a client
+	changed  time.Time   // when a pod was last added or removed
 
 	// loose is false if a user has moved the address here, or if it was here before this speaker started. It then stays until
-	// a pod is added or removed, or this node is cordoned.
+	// a pod that has served is deleted, or this node is cordoned.
 	loose bool
 
 	reporter string      // the owner, while it reports the address as misplaced
@@ -44,21 +58,33 @@ type placement struct {
 
 	why   election.Reason // why this node should not keep the address; Fit if it should, or does not own it
 	since time.Time
-	due   bool // it has waited long enough
+	hold
 }
+
+// hold is what keeps a misplaced address with its owner.
+type hold struct {
+	reason string    // see v1beta1.Announcement.Stays; empty if the address may move
+	until  time.Time // when to decide again although nothing happens; zero for never
+	counts bool      // the decision depends on the flows through this node
+}
+
+// unevenBriefly holds an address until its owner has had more than its share for unevenTime. Users do not see it.
+const unevenBriefly = "UnevenBriefly"
 
 // readPods reads the pods behind an address from the State.
 func (pl *placement) readPods(s *cluster.State, addr netip.Addr, now time.Time) {
 	pods := s.PodsOf(addr)
+	pl.loose = pl.readServed(s.ListedAt(addr), now) || pl.loose
 	if pods.Identity != pl.pods.Identity {
 		awaitsPod := len(pods.Used) == 0 && len(pods.Unready) > 0 // its owner may have been drained and rebooted meanwhile
-		pl.loose = pl.loose || pl.known || awaitsPod
+		hadNoPod := pl.known && pl.pods.Identity == 0
+		pl.loose = pl.loose || awaitsPod || hadNoPod
 		if pl.pods.Identity != 0 || len(pods.Unready) > 0 { // otherwise only the Service is new
 			pl.changed = now
 		}
 	}
 	pl.known, pl.pods, pl.nodes = true, pods, s.BetterOwners(addr)
-	pl.allNodes = s.AllNodes(addr)
+	pl.allNodes, pl.survives = s.AllNodes(addr), s.SurvivesMoves(addr)
 	pl.siblings, _ = s.Siblings(addr)
 }
 
@@ -74,19 +100,31 @@ func (pl *placement) needsReport() bool { return !pl.allNodes || len(pl.nodes) >
 // mayBeRebalanced reports whether an heir may take the address from such an owner now.
 func (pl *placement) mayBeRebalanced() bool { return !pl.needsReport() || pl.reporter != "" }
 
-// dueAt returns when the owner reports the address as misplaced.
-func (pl *placement) dueAt(owner string) time.Time {
-	at := pl.since
+// holdOf returns what keeps a misplaced address on this node.
+func (m *misplacements) holdOf(a *address, now time.Time) hold {
+	pl, heirs := &a.placement, a.result.Heirs
+	isApart := func(heir string) bool {
+		return heir != m.state.Self && !m.state.Members[m.state.Self].SharesLinkWith(m.state.Members[heir])
+	}
+	isReplaced := func(heir string) bool { return slices.Contains(pl.pods.Replaced, heir) }
+	awaitsOwnPod := pl.why == election.PodElsewhere && slices.Contains(pl.pods.Unready, m.state.Self)
 	switch {
-	case pl.why == election.Rebalanced:
-		at = at.Add(unevenTime)
-	case pl.why == election.PodElsewhere && slices.Contains(pl.pods.Unready, owner):
-		at = at.Add(unreadyTime)
+	case m.state.RewrittenAt != "":
+		return hold{reason: v1beta1.StaysPacketsRewritten}
+	case slices.ContainsFunc(heirs, isApart):
+		return hold{reason: v1beta1.StaysNoSharedSubnet}
+	case !pl.loose:
+		return hold{reason: v1beta1.StaysPinned}
+	case slices.ContainsFunc(heirs, isReplaced):
+		return hold{reason: v1beta1.StaysPodReplaced}
+	case pl.why == election.Rebalanced && now.Sub(pl.since) < unevenTime:
+		return hold{reason: unevenBriefly, until: pl.since.Add(unevenTime)}
+	case awaitsOwnPod && now.Sub(pl.since) < unreadyTime:
+		return hold{reason: v1beta1.StaysPodNotReady, until: pl.since.Add(unreadyTime)}
+	case len(pl.moves) == mostMoves && now.Sub(pl.moves[0]) < movesTime:
+		return hold{reason: v1beta1.StaysMovedOften, until: pl.moves[0].Add(movesTime)}
 	}
-	if len(pl.moves) == mostMoves {
-		return latest(at, pl.moves[0].Add(movesTime))
-	}
-	return at
+	return m.suffering(a, now)
 }
 
 // readReport adds to the result of an election whether the owner reports the address as misplaced.
@@ -100,6 +138,8 @@ func (p *Planner) readReport(a *address, now time.Time) {
 		pl.reporter = claimant
 	}
 	switch {
+	case p.cluster.RewrittenAt != "":
+		r.Movable = false
 	case pl.reporter != "" && r.Misplaced != election.Fit:
 		r.Why, r.Movable = r.Misplaced, false
 	case !pl.mayBeRebalanced(): // the owner finds out which of its addresses are too many
@@ -114,33 +154,32 @@ func (p *Planner) updateMisplaced(a *address, now time.Time) {
 		pl.why, pl.since = why, now
 	}
 	if pl.why == election.Fit {
-		delete(p.misplaced, a)
+		pl.hold = hold{}
+		delete(p.misplaced, a.addr)
 		return
 	}
-	pl.due, p.misplaced[a] = !now.Before(pl.dueAt(p.self)), struct{}{}
+	h := p.holdOf(a, now)
+	if h.counts && !pl.counts {
+		p.flows.known, p.flows.outdated = false, true
+	}
+	pl.hold, p.misplaced[a.addr] = h, a
 }
 
 // whyMisplaced returns why this node should not keep an address, or Fit.
 func (p *Planner) whyMisplaced(a *address, now time.Time) election.Reason {
-	pl, why := &a.placement, a.result.Misplaced
-	if a.decision.Owner != p.self || len(a.result.Heirs) == 0 || !pl.loose {
+	pl := &a.placement
+	if a.decision.Owner != p.self || len(a.result.Heirs) == 0 {
 		return election.Fit
 	}
 	if pl.needsReport() && a.result.Movable && p.spread.Heir(a.addr) != "" && pl.spreads(now) {
-		why = election.Rebalanced
+		return election.Rebalanced
 	}
-	apart := func(heir string) bool {
-		return heir != p.self && !p.cluster.Members[p.self].SharesLinkWith(p.cluster.Members[heir])
-	}
-	if why == election.Fit || pl.pods.Bound && !pl.allNodes || slices.ContainsFunc(a.result.Heirs, apart) {
-		return election.Fit
-	}
-	return why
+	return a.result.Misplaced
 }
 
 // markMisplaced marks the addresses for the next Plan whose placement a change of these nodes can affect.
 func (p *Planner) markMisplaced(nodes map[string]struct{}) {
-	for a := range p.misplaced {
+	for _, a := range p.misplaced {
 		p.dirty[a.addr] = struct{}{}
 	}
 	for node := range nodes {
@@ -150,6 +189,10 @@ func (p *Planner) markMisplaced(nodes map[string]struct{}) {
 			}
 		}
 	}
+	if p.rewrittenAt != p.cluster.RewrittenAt {
+		p.rewrittenAt = p.cluster.RewrittenAt
+		p.markAll()
+	}
 	wasSchedulable := p.schedulable
 	if p.schedulable = !p.cluster.Nodes[p.self].Cordoned; wasSchedulable && !p.schedulable {
 		for _, a := range p.addresses { // a change of this node marks them all
@@ -158,15 +201,21 @@ func (p *Planner) markMisplaced(nodes map[string]struct{}) {
 	}
 }
 
-// Misplaced returns the addresses that this node is to report if it steers; sorted. hasFlows is called for those whose UDP flows
-// would suffer from a move, and reports whether there may be any.
-func (p *Planner) Misplaced(hasFlows func(netip.Addr) bool) (out []netip.Addr) {
-	for a := range p.misplaced {
-		movesFlows := a.placement.pods.UDP && !a.placement.allNodes
-		if a.placement.due && !(movesFlows && hasFlows(a.addr)) {
+// Misplaced returns the addresses that this node is to report if it steers; sorted.
+func (m *misplacements) Misplaced() (out []netip.Addr) {
+	for _, a := range m.misplaced {
+		if a.placement.hold.reason == "" {
 			out = append(out, a.addr)
 		}
 	}
 	slices.SortFunc(out, netip.Addr.Compare)
 	return out
+}
+
+// WhyKept returns why this node keeps an address although another one would be better; see v1beta1.Announcement.Stays.
+func (m *misplacements) WhyKept(addr netip.Addr) string {
+	if a := m.misplaced[addr]; a != nil && a.placement.hold.reason != unevenBriefly {
+		return a.placement.hold.reason
+	}
+	return ""
 }

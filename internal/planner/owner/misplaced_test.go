@@ -24,7 +24,7 @@ type following struct {
 	*speakers
 	ring     []network.Member
 	services []*corev1.Service
-	flows    bool // all addresses have UDP flows
+	flows    []string // the pods with flows to vip
 	moves    []string
 }
 
@@ -42,7 +42,7 @@ func newFollowing(t *testing.T) *following {
 // pass lets time pass, in steps of a second.
 func (f *following) pass(d time.Duration) {
 	for end := f.now.Add(d); ; f.now = f.now.Add(time.Second) {
-		for range 3 { // the report, the claim, and the end of the report
+		for range 4 { // the count, the report, the claim, and the end of the report
 			f.exchange()
 		}
 		if !f.now.Before(end) {
@@ -52,8 +52,15 @@ func (f *following) pass(d time.Duration) {
 }
 
 func (f *following) exchange() {
+	flows := map[netip.Addr][]netip.Addr{}
+	for _, pod := range f.flows {
+		flows[vipAddr] = append(flows[vipAddr], clustertest.PodAddress(pod))
+	}
 	for i, m := range f.ring {
-		f.ring[i].Health.Misplaced = f.planners[m.Node].Misplaced(func(netip.Addr) bool { return f.flows })
+		p := f.planners[m.Node]
+		counts, _ := p.WantsFlows()
+		p.SetFlows(flows, counts)
+		f.ring[i].Health.Misplaced = p.Misplaced()
 	}
 	f.all(func(p *node) { p.SetMembers(f.ring) })
 	for node, changes := range f.agree(f) {
@@ -221,33 +228,22 @@ func TestAddressReturnsToItsPodAfterAFault(t *testing.T) {
 
 func TestWhatKeepsAnAddressFromFollowingItsPods(t *testing.T) {
 	const prefersN1 = "{preferredNodeSelectors: [{weight: 1, preference: {matchLabels: {kubernetes.io/hostname: n1}}}]}"
-	udp := []corev1.ServicePort{{Port: 53, Protocol: corev1.ProtocolUDP}}
-	for story, c := range map[string]struct {
-		prepare func(*following, *corev1.ServiceSpec)
-		follows bool
-	}{
-		"followPods is false":      {prepare: func(f *following, _ *corev1.ServiceSpec) { f.advertise("{followPods: false}") }},
-		"the owner is preferred":   {prepare: func(f *following, _ *corev1.ServiceSpec) { f.advertise(prefersN1) }},
-		"the owner does not steer": {prepare: func(f *following, _ *corev1.ServiceSpec) { f.ring[0].Health.Steers = false }},
-		"the heir does not steer":  {prepare: func(f *following, _ *corev1.ServiceSpec) { f.ring[1].Health.Steers = false }},
-		"the two share no subnet": {prepare: func(f *following, _ *corev1.ServiceSpec) {
+	for story, prepare := range map[string]func(*following){
+		"followPods is false":      func(f *following) { f.advertise("{followPods: false}") },
+		"the owner is preferred":   func(f *following) { f.advertise(prefersN1) },
+		"the owner does not steer": func(f *following) { f.ring[0].Health.Steers = false },
+		"the heir does not steer":  func(f *following) { f.ring[1].Health.Steers = false },
+		"the two share no subnet": func(f *following) {
 			f.advertise("{interfaces: [eth0]}")
 			f.ring[1].Health.Interfaces = []network.Interface{on("eth0", "198.51.100.0/24")}
-		}},
-		"clients are bound to pods":  {prepare: func(_ *following, s *corev1.ServiceSpec) { s.SessionAffinity = "ClientIP" }},
-		"the heir would serve alone": {prepare: func(_ *following, s *corev1.ServiceSpec) { s.TrafficDistribution = new("PreferSameNode") }},
-		"there are UDP flows":        {prepare: func(f *following, s *corev1.ServiceSpec) { s.Ports, f.flows = udp, true }},
-		"a UDP port has no flows":    {prepare: func(_ *following, s *corev1.ServiceSpec) { s.Ports = udp }, follows: true},
-		"flows do not depend on the owner": {follows: true, prepare: func(f *following, s *corev1.ServiceSpec) {
-			f.advertise("{distribution: AllNodes}")
-			s.Ports, f.flows = udp, true
-		}},
+		},
+		"the heir would serve alone": func(f *following) { f.services[0].Spec.TrafficDistribution = new("PreferSameNode") },
 	} {
 		f := newFollowing(t)
 		f.pods("a@n1")
-		c.prepare(f, &f.services[0].Spec)
+		prepare(f)
 		f.pods("b@n2", "c@n2")
-		if f.pass(10 * time.Minute); len(f.moves) > 0 != c.follows {
+		if f.pass(10 * time.Minute); len(f.moves) > 0 {
 			t.Errorf("%s: the moves are %q", story, f.moves)
 		}
 	}

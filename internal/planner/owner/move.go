@@ -15,6 +15,8 @@ import (
 // Annotations of a Node with which users control its speaker.
 const (
 	AnnotationDrain = cluster.AnnotationDrain
+	// DrainAndReset is one of its values.
+	DrainAndReset = cluster.DrainAndReset
 
 	// AnnotationMove asks a speaker to take over addresses once, before a time. The value is a [Move]. Other speakers need no support for this,
 	// also those of older versions: they see an ordinary claim.

@@ -40,8 +40,7 @@ type Planner struct {
 	watched   map[network.Neighbor]network.Suspect // the Suspects of the last Plan
 	silent    map[network.Neighbor]bool            // those of them that do not answer on the link
 
-	misplaced   map[*address]struct{} // that this node owns, and should not keep
-	schedulable bool                  // this node was, at the last change of Nodes
+	misplacements
 
 	lastMove string                   // the last value of SetMove
 	moves    map[netip.Addr]time.Time // addresses that this node is still asked to take over, and until when
@@ -57,11 +56,12 @@ func New(cluster *cluster.State) *Planner {
 		addresses: map[netip.Addr]*address{},
 		scopes:    map[netip.Addr]network.Scope{},
 		timed:     map[*address]struct{}{},
-		misplaced: map[*address]struct{}{},
 		spread:    election.NewSpread(),
 		moves:     map[netip.Addr]time.Time{},
 		resumed:   map[netip.Addr]struct{}{},
 		dirty:     map[netip.Addr]struct{}{},
+
+		misplacements: misplacements{state: cluster, misplaced: map[netip.Addr]*address{}},
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // their clients get a reset, as without steering. The container probes the paths of those that remain (see Paths).
 func (f search) isAsked(node string, addr netip.Addr) bool {
 	p, alive := f.peers[node]
-	pathWorks := alive && !p.SteppedBack && !p.unknownRules
+	pathWorks := alive && !p.SteppedBack && !p.unknownRules && !p.untested
 	return pathWorks && f.reachesPods(node, addr) && f.reachesClients(node, addr)
 }
 
@@ -22,13 +22,30 @@ func (f search) isAsked(node string, addr netip.Addr) bool {
 // without kube-proxy. But a node without rules also has to forward those that it does not know, so that a pod resets them.
 func (f search) reachesPods(node string, addr netip.Addr) bool {
 	p := f.peers[node]
-	if p.outOfCluster || p.Flushed {
+	if p.Flushed || p.cutOff && f.needsCluster(node, addr) {
 		return false
 	}
 	if p.rules != network.NoRules {
 		return true
 	}
 	return !p.ServicePathDown && (f.cluster.ReachOf(addr) != cluster.ReachSome || slices.Contains(f.withEndpoints(addr), node))
+}
+
+// needsCluster reports whether the connections of a node that is cut off need the cluster's network. A search cannot tell them
+// apart. If only some do, these wait while the fault may still pass.
+func (f search) needsCluster(node string, addr netip.Addr) bool {
+	toOwn, toOthers := f.cluster.Forwards(node, addr)
+	all, some := toOthers && !toOwn, toOthers || f.repliesByCluster(node, addr)
+	return all || some && f.peers[node].staysCutOff
+}
+
+// repliesByCluster reports whether the replies of a node to routed clients leave by the cluster's network. Nodes do not report
+// their routes, so those of this one stand for them.
+func (f search) repliesByCluster(node string, addr netip.Addr) bool {
+	byRoutes := f.peers[node].NoReturnPath || f.cluster.Routed(addr)
+	return byRoutes && slices.ContainsFunc(f.cluster.Links, func(i network.Interface) bool {
+		return slices.Contains(f.exits, i.Name) && f.cluster.Members[f.cluster.Self].GossipsOn(i)
+	})
 }
 
 // reachesClients reports whether a node still has the network on which the clients of an address are.

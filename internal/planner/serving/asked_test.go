@@ -5,12 +5,17 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/planner/plannertest"
 )
 
 // withManagement returns the planner of n1, which owns vip, and three members that gossip on a second network. All have
@@ -53,11 +58,8 @@ func TestNodeThatIsOutOfTheClusterIsNotAsked(t *testing.T) {
 		{story: "now it is", inRing: 3, asked: true},
 		{story: "only its speaker is missing", inRing: 2, unattended: true, asked: true},
 		{story: "that goes on", after: time.Hour, inRing: 2, unattended: true, asked: true},
-		{story: "the API server was away", inRing: 2, unattended: true, notReady: true, asked: true},
-		{story: "its kubelet reports again", after: time.Second, inRing: 2, unattended: true, asked: true},
-		{story: "it stops reporting", after: time.Hour, inRing: 2, unattended: true, notReady: true, asked: true},
-		{story: "its kubelet is missing too", after: kubeletTime, inRing: 2, unattended: true, notReady: true},
-		{story: "its kubelet is back, perhaps after a reboot", inRing: 2, unattended: true},
+		{story: "its kubelet is silent too", inRing: 2, unattended: true, notReady: true, asked: true},
+		{story: "that goes on, and probes decide", after: time.Hour, inRing: 2, unattended: true, notReady: true, asked: true},
 	} {
 		nodes := maps.Clone(p.Nodes)
 		n3 := nodes["n3"]
@@ -71,6 +73,79 @@ func TestNodeThatIsOutOfTheClusterIsNotAsked(t *testing.T) {
 		if table, _ := p.Update(now); slices.Contains(table.Searches[0].Ask, "n3") != step.asked {
 			t.Errorf("%s: the searches are %+v", step.story, table.Searches)
 		}
+	}
+}
+
+// Nothing can show whether such a node still forwards, and it would send no packet back.
+func TestNodeWithoutRulesSpeakerAndKubeletIsNotAsked(t *testing.T) {
+	p, members := withManagement(t)
+	members[2].Health.Steers, members[2].Health.Rules = false, network.NoRules
+	p.SetMembers(members[:2])
+	p.SetUnattended(members[2:])
+	for _, notReady := range []bool{false, true, false} {
+		nodes := maps.Clone(p.Nodes)
+		nodes["n3"] = cluster.Node{Name: "n3", NotReady: notReady}
+		p.SetNodes(nodes)
+		if table, _ := p.Update(epoch); (table.Searches[0].Last == "n3") == notReady {
+			t.Errorf("its kubelet is silent: %t; the searches are %+v", notReady, table.Searches)
+		}
+	}
+}
+
+func TestNodeIsSkippedOnlyIfItsConnectionsNeedWhatItHasLost(t *testing.T) {
+	for _, c := range []struct {
+		policy       corev1.ServiceExternalTrafficPolicy
+		pods, exit   string
+		first, later bool // n3 is asked
+	}{
+		{"Local", "a@n1 b@n3?", "eth0", true, true},
+		{"Local", "a@n1 b@n3?", "mgmt0", true, false},
+		{"Cluster", "b@n3?", "eth0", true, true},
+		{"Cluster", "a@n1 b@n3?", "eth0", true, false},
+		{"Cluster", "a@n1", "eth0", false, false},
+	} {
+		p, members := withManagement(t)
+		members[2].Health.NoReturnPath = true
+		p.SetMembers(members)
+		p.SetExits([]string{c.exit})
+		p.SetService(shop, clustertest.WithPods(plannertest.Service("shop", c.policy, vip), strings.Fields(c.pods)...))
+		p.SetMembers(members[:2])
+		asked := func(after time.Duration) bool {
+			table, _ := p.Update(epoch.Add(time.Hour + after))
+			return slices.Contains(table.Searches[0].Ask, "n3")
+		}
+		asked(0)
+		if first, later := asked(10*time.Second), asked(passingTime); first != c.first || later != c.later {
+			t.Errorf("%+v: n3 is asked at first: %t, and later: %t", c, first, later)
+		}
+	}
+}
+
+func TestFormerOwnerIsAskedWhileClientsMayHaveItsMAC(t *testing.T) {
+	p, members := withManagement(t)
+	for i := range members {
+		members[i].Health.Lingering = network.AddressFilter{}
+	}
+	p.SetMembers(members)
+	for _, owner := range []string{"n2", "n1"} {
+		p.Owner = func(netip.Addr) string { return owner }
+		p.Update(epoch)
+	}
+	table, wake := p.Update(epoch.Add(time.Hour))
+	if len(table.Searches) != 1 || !slices.Equal(table.Searches[0].Ask, []string{"n2"}) {
+		t.Errorf("the former owner reports no connections, and the searches are %+v", table.Searches)
+	}
+	if table, _ = p.Update(wake); len(table.Searches) > 0 {
+		t.Errorf("all ARP entries have expired, and the searches are %+v", table.Searches)
+	}
+}
+
+func TestPodsOfKeptConnectionsAreListedInAnyCondition(t *testing.T) {
+	p, _ := withManagement(t)
+	p.SetService(shop, clustertest.WithPods(plannertest.Service("shop", "Cluster", vip), "a@n1", "b@n2?", "c@n3!"))
+	table, _ := p.Update(epoch)
+	if got := p.Kept(table, network.AddressFilter{}, true)[vipAddr].Listed; len(got) != 3 {
+		t.Errorf("the pods are %v, want all three", got)
 	}
 }
 
@@ -91,13 +166,12 @@ func TestPathsAreThoseThatSearchesTake(t *testing.T) {
 	expect("no requests arrive here", "[]")
 }
 
-func TestNodesStepBackWithOneThatHasSeenRewrittenPackets(t *testing.T) {
+func TestNodeThatHasSeenRewrittenPacketsIsStillAsked(t *testing.T) {
 	p, members := withManagement(t)
-	members[1].Health.SteppedBack = true
-	members[2].Health.SteppedBack, members[2].Health.SawRewrite = true, true
+	members[2].Health.SawRewrite = true
 	p.SetMembers(members)
-	if table, _ := p.Update(epoch); table.RewrittenAt != "n3" {
-		t.Errorf("the witness is %q, want n3", table.RewrittenAt)
+	if table, _ := p.Update(epoch); table.RewrittenAt != "n3" || !slices.Contains(table.Searches[0].Ask, "n3") {
+		t.Errorf("the witness is %q, and the searches are %+v", table.RewrittenAt, table.Searches)
 	}
 }
 

@@ -25,11 +25,12 @@ func (s *Planner) Kept(t steering.Table, lingering network.AddressFilter, draini
 }
 
 func (s *Planner) podsOf(addr netip.Addr) (pods steering.Pods) {
-	for _, key := range s.cluster.Holders[addr] {
-		svc := s.cluster.Services[key]
-		pods.Serving, pods.OnNode = append(pods.Serving, svc.Serving...), slices.AppendSeq(pods.OnNode, maps.Keys(svc.Pods))
+	for _, e := range s.cluster.ListedAt(addr) {
+		pods.Listed = append(pods.Listed, e.Addr)
 	}
-	slices.SortFunc(pods.Serving, netip.Addr.Compare)
+	for _, key := range s.cluster.Holders[addr] {
+		pods.OnNode = slices.AppendSeq(pods.OnNode, maps.Keys(s.cluster.Services[key].Pods))
+	}
 	slices.SortFunc(pods.OnNode, netip.Addr.Compare)
 	return pods
 }

@@ -1,7 +1,6 @@
 package serving
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -26,11 +25,13 @@ type peer struct {
 	unknownRules bool
 	// echoes means that its speaker is there, and its kernel sends probes back.
 	echoes bool
-	// outOfCluster means that its kernel answers, but it has lost the cluster's network, or both its speaker and its kubelet.
-	// It may reboot unnoticed, so this lasts until its speaker knows which rules it has.
-	outOfCluster bool
-	// notReady is since when its Node is not Ready while it has no speaker; zero otherwise.
-	notReady time.Time
+	// cutOff means that its kernel answers, but it has lost the cluster's network.
+	cutOff bool
+	// staysCutOff means that this has lasted for passingTime. It may reboot unnoticed, so this lasts until its speaker knows
+	// which rules it has.
+	staysCutOff bool
+	// untested means that it has neither a speaker nor a kubelet, nor rules with which probes could show that it still forwards.
+	untested bool
 	// mostInterfaces is how many interfaces it has had at the same time.
 	mostInterfaces int
 }
@@ -39,15 +40,14 @@ func (p peer) hasLostLink() bool {
 	return len(p.Interfaces) < p.mostInterfaces || slices.ContainsFunc(p.Interfaces, func(i network.Interface) bool { return i.Silent })
 }
 
-// kubeletTime is how long a node must be not Ready until its kubelet counts as gone. After an outage of the API server, all
-// nodes can be so until their next heartbeat.
-const kubeletTime = 10 * time.Second
+// passingTime is how long a node can be missing from gossip after a fault of ten seconds, which TCP rides out.
+const passingTime = 15 * time.Second
 
 // updatePeers updates the other nodes. A node that was dead is new when it returns, because its kernel may have started anew.
 func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 	before := s.peers
 	s.peers = map[string]peer{}
-	updated := func(m network.Member, present, outOfCluster bool) peer {
+	updated := func(m network.Member, present bool) peer {
 		p, known := before[m.Node]
 		if p.rules != network.NoRules && m.Health.Rules == network.NoRules {
 			p.lostRules = now
@@ -65,29 +65,29 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 		}
 		p.Health, p.reports, p.echoes = m.Health, present && m.Health.Steers, present && m.Health.Echoes
 		isBack := present && (m.Health.Steers || m.Health.Rules == network.NoRules)
-		p.outOfCluster = outOfCluster || p.outOfCluster && !isBack
+		p.staysCutOff = p.staysCutOff && !isBack
+		p.cutOff, p.untested = p.staysCutOff, false
 		p.mostInterfaces = max(p.mostInterfaces, len(p.Interfaces))
-		p.notReady = time.Time{}
 		return p
 	}
 	for _, g := range s.cluster.Gone {
 		if may, _ := s.cluster.MayServe(g); may {
-			s.peers[g.Node] = updated(g.Member, false, s.isLeftBehind(g, now, soon))
+			p, passed := updated(g.Member, false), g.Lost.At.Add(passingTime)
+			if s.isLeftBehind(g, now, soon) {
+				p.cutOff, p.staysCutOff = true, !now.Before(passed)
+				soon(passed)
+			}
+			s.peers[g.Node] = p
 		}
 	}
 	for _, m := range s.unattended { // they answer on the ring's network
-		p := updated(m, false, false)
-		if s.cluster.Nodes[m.Node].NotReady {
-			p.notReady = cmp.Or(before[m.Node].notReady, now)
-			gone := p.notReady.Add(kubeletTime)
-			p.outOfCluster = p.outOfCluster || !now.Before(gone)
-			soon(gone)
-		}
+		p := updated(m, false)
+		p.untested = s.cluster.Nodes[m.Node].NotReady && p.rules != network.AnsweringRules
 		s.peers[m.Node] = p
 	}
 	for name, m := range s.cluster.Members {
 		if len(m.Health.Interfaces) > 0 && name != s.cluster.Self {
-			s.peers[name] = updated(m, true, false)
+			s.peers[name] = updated(m, true)
 		}
 	}
 }

@@ -29,6 +29,7 @@ type Planner struct {
 	kernels    map[string]kernel       // of the members, by node
 	settled    map[string]bool         // whether each of them may serve new connections
 	unattended []network.Member        // see SetUnattended
+	exits      []string                // see SetExits
 	peers      map[string]peer         // the other nodes that may be alive
 	holders    map[netip.Addr]*holders // of each address
 	ports      sourcePorts
@@ -42,6 +43,9 @@ func New(cluster *cluster.State) *Planner {
 
 // SetUnattended sets the nodes that have no speaker but still answer. They serve no new connections, and keep those that they have.
 func (s *Planner) SetUnattended(nodes []network.Member) { s.unattended = nodes }
+
+// SetExits sets the interfaces of this node's default routes.
+func (s *Planner) SetExits(names []string) { s.exits = names }
 
 // resetTime is how long after the loss of a node most of its clients have sent a packet, for which a search finds nothing.
 const resetTime = 10 * time.Second

@@ -16,8 +16,9 @@ const renewInterval = 5 * time.Second
 // request is a speaker's message. Without a Table, it renews the rules of the last one.
 type request struct {
 	Table *steering.Table `json:"table,omitempty"`
-	// Count requests the Load.
-	Count bool `json:"count,omitempty"`
+	// Count requests the Load. With Recount, the result of an earlier reading is not enough.
+	Count   bool `json:"count,omitempty"`
+	Recount bool `json:"recount,omitempty"`
 	// Ending says why the speaker is about to end.
 	Ending steering.Ending `json:"ending,omitempty"`
 	// Ping only asks for an answer. It comes from a liveness probe.
@@ -59,13 +60,15 @@ type Kernel interface {
 	ResetOrphans(steering.Table) (done steering.Resets, again bool, err error)
 	// ResetBeforeShutdown likewise resets the kept connections that nobody else closes when the node shuts down.
 	ResetBeforeShutdown(steering.Table) (steering.Resets, error)
+	// ResetAll likewise resets all kept connections.
+	ResetAll(steering.Table) (steering.Resets, error)
 	// Renew extends the time for which the rules work. After an error, Apply is called.
 	Renew() error
 	// Packets returns how many packets this node has forwarded so far.
 	Packets() (steering.Packets, error)
 	// PortUse returns how connections of pods to the outside use source ports. It may take long, and runs at the same time as other methods.
 	PortUse(steering.Table) (steering.PortUse, error)
-	// Load returns what this node serves at the addresses.
+	// Load returns what this node serves at the addresses. With Table.EndsKept, only what ResetAll ends counts.
 	Load(steering.Table) (steering.Load, error)
 	// Lingering returns the addresses to which this node has connections although it serves no new ones. Like PortUse, it may take long.
 	Lingering(steering.Table) (network.AddressFilter, error)

@@ -74,6 +74,8 @@ func (k *kernel) ResetOrphans(steering.Table) (done steering.Resets, again bool,
 	return done, again, nil
 }
 
+func (k *kernel) ResetAll(t steering.Table) (steering.Resets, error) { return k.ResetBeforeShutdown(t) }
+
 func (k *kernel) ResetBeforeShutdown(steering.Table) (done steering.Resets, err error) {
 	k.change(func() { k.wasReset = true })
 	return done, nil

@@ -45,6 +45,7 @@ type Client struct {
 	table    *steering.Table
 	followed *steering.Table // the last one that the server has answered to
 	counts   bool
+	recount  bool // no request was sent since counts has changed
 	ending   steering.Ending
 	answered steering.Status // as the last answer says
 	owed     time.Time       // since when the server owes an answer; zero if it owes none
@@ -82,7 +83,8 @@ func (c *Client) Count(connections bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.counts != connections {
-		c.counts, c.answered.Counted, c.status.Counted = connections, false, false
+		c.counts, c.recount = connections, true
+		c.answered.Counted, c.status.Counted = false, false
 		idle.Notify(c.wake)
 	}
 }
@@ -261,7 +263,8 @@ func (c *Client) nextRequest(sent *steering.Table) (r request, due bool) {
 		if c.table != sent {
 			r.Table = c.table
 		}
-		r.Count, r.Ending = c.counts, c.ending
+		r.Count, r.Recount, r.Ending = c.counts, c.recount, c.ending
+		c.recount = false
 		if due = c.table != nil || r.Ending != steering.Restart; due {
 			c.owe()
 		}
@@ -278,7 +281,7 @@ func (c *Client) record(r request, answer response, sent *steering.Table) {
 		c.owed, c.followed = time.Time{}, sent
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
-		s.Flushed, s.Lingering, s.Load, s.Counted = answer.Flushed, answer.Lingering, answer.Load, r.Count
+		s.Flushed, s.Lingering, s.Load, s.Counted = answer.Flushed, answer.Lingering, answer.Load, r.Count && !c.recount
 		s.NotAsked = answer.NotAsked
 		if r.Table != nil {
 			s.Exits = r.Table.Egress.Pods

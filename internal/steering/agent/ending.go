@@ -52,8 +52,8 @@ func (s *server) removeRules() error {
 // keepsConnections is called with the lock held.
 func (s *server) keepsConnections() bool { return len(s.table.Kept) > 0 && !s.fault.Exists() }
 
-// resetOrphans looks for kept connections without a pod after each change of the pods, and goes on while pods are ending.
-func (s *server) resetOrphans(ctx context.Context) {
+// resetKept looks for kept connections that are to end after each change of the pods, and goes on while more may follow.
+func (s *server) resetKept(ctx context.Context) {
 	var next time.Time // no reading before this time
 	var again <-chan time.Time
 	for waitToRead(ctx, s.podsChanged, again, next) {
@@ -64,15 +64,25 @@ func (s *server) resetOrphans(ctx context.Context) {
 			continue
 		}
 		began := cpuTime()
-		done, more, err := s.kernel.ResetOrphans(table)
+		done, more := s.resetOnce(table)
 		if done == (steering.Resets{}) { // the next pod of a rollout must not wait because this one had many connections
 			next = time.Now().Add(pauseAfter(0, cpuTime()-began))
 		}
-		s.logResets("their pods are gone", done, err)
 		if more {
 			again = time.After(renewInterval)
 		}
 	}
+}
+
+func (s *server) resetOnce(table steering.Table) (done steering.Resets, more bool) {
+	if table.EndsKept {
+		done, err := s.kernel.ResetAll(table)
+		s.logResets("the drain of this node asks for it", done, err)
+		return done, true // a client with an outdated ARP entry can open new ones
+	}
+	done, more, err := s.kernel.ResetOrphans(table)
+	s.logResets("their pods are gone", done, err)
+	return done, more
 }
 
 func (s *server) logResets(why string, done steering.Resets, err error) {

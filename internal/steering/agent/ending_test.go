@@ -13,7 +13,7 @@ import (
 // keeping returns a Table with kept connections to an address that has some pods.
 func keeping(pods int) steering.Table {
 	t := tableWith("n2")
-	t.Kept = map[netip.Addr]steering.Pods{t.ProbeAddresses()[0]: {Serving: make([]netip.Addr, pods)}}
+	t.Kept = map[netip.Addr]steering.Pods{t.ProbeAddresses()[0]: {Listed: make([]netip.Addr, pods)}}
 	return t
 }
 
@@ -68,6 +68,18 @@ func TestOrphansAreLookedForOnlyWhilePodsChange(t *testing.T) {
 			p.Steer(step.table)
 			if p.after(time.Minute); k.orphans < step.least || k.orphans > step.most {
 				t.Errorf("%s: the kernel's table is read %d times", step.story, k.orphans)
+			}
+		}
+	})
+}
+
+func TestAllKeptConnectionsAreResetOnlyOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, table := newPod(t, &kernel{}), keeping(1)
+		for _, table.EndsKept = range []bool{false, true} {
+			p.Steer(table)
+			if p.after(time.Minute); p.kernel.wasReset != table.EndsKept {
+				t.Errorf("the request is %t, and connections are reset: %t", table.EndsKept, p.kernel.wasReset)
 			}
 		}
 	})

@@ -55,7 +55,7 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 	go s.forget(serving)
 	go s.probe(serving)
 	go s.probePaths(serving)
-	go s.resetOrphans(serving)
+	go s.resetKept(serving)
 	go s.updatePortUse(serving)
 	go s.updateLingering(serving)
 	var speakers sync.WaitGroup
@@ -84,7 +84,7 @@ type signals struct {
 	stopped     chan struct{} // there may be new lingering connections
 	unprobed    chan struct{} // it is time for probes
 	pathsDue    chan struct{} // likewise, for the paths to holders
-	podsChanged chan struct{} // kept connections may have lost their pods
+	podsChanged chan struct{} // kept connections may have to end
 }
 
 type server struct {
@@ -270,9 +270,10 @@ func (s *server) apply(r request) (answer response, err error) {
 	if err == nil {
 		answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
 	}
-	if !r.Count {
+	if r.Recount {
 		s.count = reading{}
-	} else if err == nil {
+	}
+	if r.Count && err == nil {
 		err = s.count.read(connectionsPause, func() (err error) {
 			s.load, err = s.kernel.Load(s.table)
 			return err
@@ -295,7 +296,7 @@ func (s *server) setTable(t steering.Table) {
 		s.portUse.Elsewhere = nil
 		s.ranges++
 	}
-	if len(t.Kept) > 0 && !reflect.DeepEqual(t.Kept, s.table.Kept) {
+	if len(t.Kept) > 0 && (t.EndsKept != s.table.EndsKept || !reflect.DeepEqual(t.Kept, s.table.Kept)) {
 		idle.Notify(s.podsChanged)
 	}
 	s.table, s.paths = t, s.paths.Of(t)

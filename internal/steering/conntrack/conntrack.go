@@ -34,7 +34,7 @@ func Load(t steering.Table) (steering.Load, error) {
 		switch addr, pod := e.to.Addr(), e.server.Addr(); {
 		case e.isTCPTo(t) && e.isAwaited():
 			load.Connections++
-		case e.isLastingFlowTo(t) && !slices.Contains(load.Flows[addr], pod):
+		case e.isFlowTo(t) && !slices.Contains(load.Flows[addr], pod):
 			load.Flows[addr] = append(load.Flows[addr], pod)
 		}
 	})
@@ -105,11 +105,11 @@ func (e entry) isTCPTo(t steering.Table) bool {
 	return ours && e.protocol == unix.IPPROTO_TCP
 }
 
-// isLastingFlowTo reports whether a UDP flow is more than a request and its answer. The kernel calls it assured if it has had
-// an answer, and a further packet after two seconds. Before Linux 5.16, any further packet is enough.
-func (e entry) isLastingFlowTo(t steering.Table) bool {
+// isFlowTo reports whether the entry is of another protocol, and leads to a pod. A single datagram counts: nothing shows whether
+// it has begun a session.
+func (e entry) isFlowTo(t steering.Table) bool {
 	_, ours := t.Addresses[e.to.Addr()]
-	return ours && e.protocol == unix.IPPROTO_UDP && e.assured
+	return ours && e.protocol != unix.IPPROTO_TCP && e.server.Addr() != e.to.Addr()
 }
 
 // Unanswered finds connections whose first packet has had no answer for a while. It is not safe for concurrent use.

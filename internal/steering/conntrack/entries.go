@@ -17,7 +17,6 @@ const (
 	subsystem     = 1 << 8 // NFNL_SUBSYS_CTNETLINK
 	ctaStatusMask = 26
 	seenReply     = 1 << 1 // IPS_SEEN_REPLY
-	assured       = 1 << 2 // IPS_ASSURED
 )
 
 type flow struct{ from, to netip.AddrPort }
@@ -54,7 +53,6 @@ type entry struct {
 	server          netip.AddrPort // that answers. Another one than flow.to if the kernel translates the destination
 	protocol, state uint8          // state is that of a TCP connection
 	answered        bool           // the server has sent a packet
-	assured         bool           // see isLastingFlowTo
 	serverFlags     uint8          // of a TCP connection
 }
 
@@ -130,7 +128,7 @@ func parse(msg []byte) (e entry, ok bool) {
 			case replyPorts<<8 | nl.CTA_PROTO_SRC_PORT:
 				serverPort = ad.Uint16()
 			case nl.CTA_STATUS:
-				e.answered, e.assured = ad.Uint32()&seenReply != 0, ad.Uint32()&assured != 0
+				e.answered = ad.Uint32()&seenReply != 0
 			case tcp<<8 | nl.CTA_PROTOINFO_TCP_FLAGS_REPLY:
 				e.serverFlags = uint8(ad.Uint16() >> 8) // a mask follows
 			case tcp<<8 | nl.CTA_PROTOINFO_TCP_STATE:

@@ -153,23 +153,16 @@ func TestUDPStaysOnItsNodeAndCountsOnceItLasts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	countsAfterAnExchange := func() (counts bool) {
-		server.SetDeadline(time.Now().Add(3 * time.Second))
-		client.Write([]byte("?"))
-		_, from, err := server.ReadFrom(make([]byte, 1))
-		if err != nil {
-			t.Fatal(err)
+	server.SetDeadline(time.Now().Add(3 * time.Second))
+	client.Write([]byte("?"))
+	if _, _, err := server.ReadFrom(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	c.in("n2", func() error {
+		load, err := conntrack.Load(c.table("n2"))
+		if !slices.Equal(load.Flows[vips[0]], []netip.Addr{pod}) {
+			t.Errorf("after one datagram without an answer, the pods with flows are %v", load.Flows)
 		}
-		server.WriteTo([]byte("!"), from)
-		c.in("n2", func() error {
-			load, err := conntrack.Load(c.table("n2"))
-			counts = slices.Equal(load.Flows[vips[0]], []netip.Addr{pod})
-			return err
-		})
-		return counts
-	}
-	if countsAfterAnExchange() {
-		t.Error("a request and its answer count as a lasting flow")
-	}
-	wait.For(t, "the flow counts", countsAfterAnExchange)
+		return err
+	})
 }

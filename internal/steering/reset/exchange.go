@@ -46,64 +46,79 @@ type ends struct{ client, service netip.AddrPort }
 // exchange sends and receives the segments of connections.
 type exchange struct {
 	*wire
+	all      []*connection
 	byEnds   map[ends]*connection
 	answered int
 	// heard has the last segment of each connection in the current tick, and settling those of the tick before.
 	heard, settling map[*connection]sockets.Segment
 }
 
-// resetAll resets connections, and returns for how many it has found the sequence numbers.
-func resetAll(connections []conntrack.Connection) (sent int, err error) {
-	e := &exchange{byEnds: make(map[ends]*connection, len(connections))}
+func newExchange(connections []conntrack.Connection) (e *exchange, err error) {
+	e = &exchange{all: make([]*connection, len(connections)), byEnds: make(map[ends]*connection, len(connections))}
 	var services sockets.AddressFilter
-	all := make([]*connection, len(connections))
 	for i, c := range connections {
-		all[i] = &connection{Connection: &connections[i]}
-		e.byEnds[ends{c.Client, c.Service}] = all[i]
+		e.all[i] = &connection{Connection: &connections[i]}
+		e.byEnds[ends{c.Client, c.Service}] = e.all[i]
 		services.Add(c.Service.Addr())
 	}
 	if e.wire, err = openWire(&services); err != nil {
-		return 0, fmt.Errorf("open sockets for resets: %w", err)
+		return nil, fmt.Errorf("open sockets for resets: %w", err)
+	}
+	return e, nil
+}
+
+// resetAll resets connections, and returns for how many it has found the sequence numbers.
+func resetAll(connections []conntrack.Connection) (sent int, err error) {
+	e, err := newExchange(connections)
+	if err != nil {
+		return 0, err
 	}
 	defer e.close()
 	for round := range rounds {
-		onlyRepeats := e.answered == len(all)
-		if err = e.round(all, round > 0); err != nil || onlyRepeats {
+		onlyRepeats := e.answered == len(e.all)
+		if err = e.round(func(c *connection) { e.ask(c, round > 0) }, e.answer); err != nil || onlyRepeats {
 			break
 		}
 	}
 	return e.answered, err
 }
 
-func (e *exchange) round(all []*connection, asksPods bool) error {
-	for batch := range slices.Chunk(all, batchSize) {
+// round calls send for each connection, and waits for answerTime. It calls read at the end of each tick.
+func (e *exchange) round(send func(*connection), read func() error) error {
+	for batch := range slices.Chunk(e.all, batchSize) {
 		next := time.Now().Add(tick)
 		for _, c := range batch {
-			if c.answered {
-				e.send(c.toClient(sockets.RST))
-				continue
-			}
-			e.send(c.toClient(sockets.SYN | sockets.ACK))
-			if asksPods {
-				e.send(c.toPod(sockets.SYN))
-			}
+			send(c)
 		}
-		if err := e.answerAt(next); err != nil {
+		time.Sleep(time.Until(next))
+		if err := read(); err != nil {
 			return err
 		}
 	}
 	for end := time.Now().Add(answerTime); time.Now().Before(end); {
-		if err := e.answerAt(time.Now().Add(tick)); err != nil {
+		time.Sleep(tick)
+		if err := read(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// answerAt waits for the end of a tick, reads its segments, and answers those of the tick before. It also answers connections
-// that it has reset already, because data on its way outdates the numbers.
-func (e *exchange) answerAt(end time.Time) error {
-	time.Sleep(time.Until(end))
+// ask asks for the sequence numbers of a connection. If they are known, it repeats the reset.
+func (e *exchange) ask(c *connection, alsoPod bool) {
+	if c.answered {
+		e.send(c.toClient(sockets.RST))
+		return
+	}
+	e.send(c.toClient(sockets.SYN | sockets.ACK))
+	if alsoPod {
+		e.send(c.toPod(sockets.SYN))
+	}
+}
+
+// answer reads the segments of a tick, and answers those of the tick before. It also answers connections that it has reset
+// already, because data on its way outdates the numbers.
+func (e *exchange) answer() error {
 	e.settling, e.heard = e.heard, map[*connection]sockets.Segment{}
 	if err := e.receive(maxSegments, e.hear); err != nil {
 		return fmt.Errorf("receive the replies of clients: %w", err)
@@ -119,7 +134,7 @@ func (e *exchange) answerAt(end time.Time) error {
 func (e *exchange) hear(s sockets.Segment, leaves bool) {
 	fromClient, fromPod := e.byEnds[ends{s.From, s.To}], e.byEnds[ends{s.To, s.From}]
 	switch {
-	case s.Flags&(sockets.SYN|sockets.RST|sockets.ACK) != sockets.ACK:
+	case !isOrdinary(s):
 	case fromClient != nil && leaves:
 		delete(e.heard, fromClient)
 		delete(e.settling, fromClient)
@@ -128,6 +143,11 @@ func (e *exchange) hear(s sockets.Segment, leaves bool) {
 	case fromPod != nil:
 		e.heard[fromPod] = s
 	}
+}
+
+// isOrdinary reports whether a segment belongs to an established connection, and neither opens nor resets one.
+func isOrdinary(s sockets.Segment) bool {
+	return s.Flags&(sockets.SYN|sockets.RST|sockets.ACK) == sockets.ACK
 }
 
 // reset resets both ends of a connection, with the numbers of one of its segments.

@@ -12,44 +12,71 @@ package reset
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/netmon"
-	"heraldlb.io/herald/internal/probe"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
 )
 
-// Orphans resets the kept connections whose pod is gone: it does not serve the address, and its kernel does not answer. A pod
-// that answers may be finishing its requests, or may have lost a label. again reports whether one of these has connections.
+// Orphans resets the kept connections whose pod is gone: no EndpointSlice lists it, and it does not answer. A pod that answers may
+// have lost a label. again reports whether one of these has connections.
+//
+// Readiness is no evidence. It can return, and Herald's controller itself takes it from the pods of a silent node.
 func Orphans(t steering.Table) (done steering.Resets, again bool, err error) {
-	suspects, err := conntrack.Kept(t, func(pod netip.Addr, among steering.Pods) bool { return !has(among.Serving, pod) })
+	suspects, err := kept(t, func(pod netip.Addr, among steering.Pods) bool { return !has(among.Listed, pod) })
 	if err != nil {
 		return done, true, err
 	}
-	alive := answering(suspects)
-	orphans := slices.DeleteFunc(suspects, func(c conntrack.Connection) bool { return alive[c.Pod.Addr()] })
+	orphans, err := withSilentPods(suspects)
+	if err != nil {
+		return done, true, err
+	}
 	done, err = end(orphans)
-	return done, len(alive) > 0, err
+	return done, len(orphans) < len(suspects), err
 }
 
 // BeforeShutdown resets the kept connections that only pass through this node. Its own pods may still be finishing their requests,
-// as servers or as clients, and close their connections themselves.
+// and close their connections themselves.
 func BeforeShutdown(t steering.Table) (done steering.Resets, err error) {
-	passing, err := conntrack.Kept(t, func(pod netip.Addr, among steering.Pods) bool { return !has(among.OnNode, pod) })
+	passing, err := kept(t, func(pod netip.Addr, among steering.Pods) bool { return !has(among.OnNode, pod) })
 	if err != nil {
 		return done, err
 	}
-	if passing, err = fromOutside(passing, t); err != nil {
-		return done, fmt.Errorf("look up the routes to clients: %w", err)
-	}
 	return end(passing)
+}
+
+// All resets all kept connections.
+func All(t steering.Table) (done steering.Resets, err error) {
+	all, err := kept(t, anyPod)
+	if err != nil {
+		return done, err
+	}
+	return end(all)
+}
+
+// Left returns how many connections All would reset.
+func Left(t steering.Table) (steering.Load, error) {
+	all, err := kept(t, anyPod)
+	return steering.Load{Connections: len(all)}, err
+}
+
+func anyPod(netip.Addr, steering.Pods) bool { return true }
+
+// kept returns the connections to some pods that steering has prolonged. Those of the node's own clients never depend on it.
+func kept(t steering.Table, selects func(pod netip.Addr, among steering.Pods) bool) ([]conntrack.Connection, error) {
+	all, err := conntrack.Kept(t, selects)
+	if err != nil || len(all) == 0 {
+		return nil, err
+	}
+	if all, err = fromOutside(all, t); err != nil {
+		return nil, fmt.Errorf("look up the routes to clients: %w", err)
+	}
+	return all, nil
 }
 
 // end resets connections, and forgets them. A client that has missed its reset gets one from another node when it sends.
@@ -64,35 +91,6 @@ func end(connections []conntrack.Connection) (steering.Resets, error) {
 func has(sorted []netip.Addr, addr netip.Addr) bool {
 	_, found := slices.BinarySearchFunc(sorted, addr, netip.Addr.Compare)
 	return found
-}
-
-const (
-	// discardPort is closed in nearly all pods (RFC 863). Their kernels answer there, and the applications notice nothing.
-	discardPort = 9
-	// discardPatience is how long only that port is tried. A NetworkPolicy may admit only the application's port.
-	discardPatience = 200 * time.Millisecond
-	// podPatience allows for four SYNs to each port.
-	podPatience = 1500 * time.Millisecond
-)
-
-// answering returns the pods of connections whose kernels answer.
-func answering(connections []conntrack.Connection) map[netip.Addr]bool {
-	ports := map[netip.Addr]netip.AddrPort{}
-	for _, c := range connections {
-		ports[c.Pod.Addr()] = c.Pod
-	}
-	var discard, both []netip.AddrPort
-	for pod := range ports {
-		discard = append(discard, netip.AddrPortFrom(pod, discardPort))
-	}
-	alive := probe.Answering(discardPatience, discard...)
-	for _, d := range discard {
-		if !alive[d.Addr()] {
-			both = append(both, d, ports[d.Addr()])
-		}
-	}
-	maps.Copy(alive, probe.Answering(podPatience, both...))
-	return alive
 }
 
 // fromOutside returns the connections whose clients are neither this node nor its pods.

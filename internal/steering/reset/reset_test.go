@@ -169,7 +169,7 @@ func TestSilentClientsAreResetBeforeAShutdown(t *testing.T) {
 			s := newScene(t)
 			conns := append(s.connect(lab.Remote, batchSize), s.connect(lab.Client, 10)...)
 			s.drop(lab.Router, dropped)
-			s.shutDown(s.table(steering.Pods{Serving: s.pods}), steering.Resets{Sent: len(conns)})
+			s.shutDown(s.table(steering.Pods{Listed: s.pods}), steering.Resets{Sent: len(conns)})
 			s.areReset(conns)
 			wait.For(t, "the pod has no connection left", func() bool { return s.open.Load() == 0 })
 		})
@@ -203,17 +203,18 @@ func TestConnectionsEndOnlyWhenTheirPodIsGone(t *testing.T) {
 	conns := s.connect(lab.Remote, 10)
 	for _, step := range []struct {
 		story, dropped string // by the pod, from then on
-		serving        []netip.Addr
+		listed         []netip.Addr
 		left           int
 		again          bool
 	}{
 		{"it has left the Service, and finishes its requests", "ct state untracked", nil, 10, true},
 		{"a policy admits only its own port", "tcp sport != 8080", nil, 10, true},
-		{"it still serves, and its network pauses", "", s.pods, 10, false},
+		{"a policy admits no new connection from the node", "tcp flags syn", nil, 10, true},
+		{"it is listed, and its network pauses", "", s.pods, 10, false},
 		{"it is gone", "", nil, 0, false},
 	} {
 		s.drop(pod, step.dropped)
-		table := s.table(steering.Pods{Serving: step.serving})
+		table := s.table(steering.Pods{Listed: step.listed})
 		s.in(node, func() error {
 			done, again, err := Orphans(table)
 			load, notCounted := conntrack.Load(table)
@@ -225,4 +226,33 @@ func TestConnectionsEndOnlyWhenTheirPodIsGone(t *testing.T) {
 		})
 	}
 	s.areReset(conns)
+}
+
+func TestConnectionsOfTheNodesOwnClientsAreNoOrphans(t *testing.T) {
+	s := newScene(t)
+	conns := s.connect(node, 2)
+	s.drop(pod, "")
+	s.in(node, func() error {
+		_, _, err := Orphans(s.table(steering.Pods{}))
+		return err
+	})
+	s.run(pod, "nft", "delete table inet wall")
+	s.areAlive(conns)
+}
+
+func TestUserCanResetAllKeptConnections(t *testing.T) {
+	s := newScene(t)
+	own, conns := s.connect(node, 2), s.connect(lab.Remote, 10)
+	table := s.table(steering.Pods{Listed: s.pods, OnNode: s.pods})
+	s.in(node, func() error {
+		before, errBefore := Left(table)
+		_, err := All(table)
+		after, errAfter := Left(table)
+		if before.Connections != len(conns) || after.Connections != 0 {
+			t.Errorf("%d connections are left of %d", after.Connections, before.Connections)
+		}
+		return errors.Join(errBefore, err, errAfter)
+	})
+	s.areReset(conns)
+	s.areAlive(own)
 }

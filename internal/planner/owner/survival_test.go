@@ -1,0 +1,118 @@
+package owner
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster/clustertest"
+)
+
+// stays checks that nothing has moved, and the reason that n1 gives.
+func (f *following) stays(story, reason string) {
+	f.Helper()
+	f.expect(story)
+	if got := f.planners["n1"].WhyKept(vipAddr); got != reason {
+		f.Errorf("%s: the reason is %q, want %q", story, got, reason)
+	}
+}
+
+func TestAddressMovesByChoiceOnlyIfItsTrafficSurvives(t *testing.T) {
+	// These follow the pod a on n1. Each "|" stands for a minute, and each "," for a moment.
+	const scaledDown, evicted, rolled = "a@n1 b@n2 | b@n2", "a@n1! b@n2? | b@n2? | b@n2", "a@n1 b@n2, a@n1! b@n2"
+	const flows, affinity = v1beta1.StaysFlows, v1beta1.StaysSessionAffinity
+	for story, c := range map[string]struct {
+		protocol           corev1.Protocol
+		affinity, allNodes bool
+		pods, flows, stays string
+	}{
+		"only TCP":                              {pods: scaledDown},
+		"UDP flows to the other pod":            {protocol: "UDP", pods: scaledDown, flows: "b", stays: flows},
+		"SCTP associations":                     {protocol: "SCTP", pods: scaledDown, flows: "b", stays: flows},
+		"flows only to the pod that is gone":    {protocol: "UDP", pods: scaledDown, flows: "a"},
+		"flows, and the only pod is evicted":    {protocol: "UDP", pods: evicted, flows: "a b"},
+		"flows to a pod that finishes":          {protocol: "UDP", pods: rolled, flows: "a", stays: flows},
+		"it finishes at once":                   {protocol: "UDP", pods: rolled + ", b@n2", flows: "a b"},
+		"its successor gets flows meanwhile":    {protocol: "UDP", pods: rolled + "| b@n2", flows: "a b", stays: flows},
+		"affinity to the one pod that is left":  {affinity: true, pods: scaledDown, stays: affinity},
+		"affinity, and the only pod is evicted": {affinity: true, pods: evicted},
+		"affinity, and it is updated":           {affinity: true, pods: rolled},
+		"the owner decides nothing":             {protocol: "UDP", affinity: true, allNodes: true, pods: scaledDown, flows: "b"},
+	} {
+		f := newFollowing(t)
+		spec := &f.services[0].Spec
+		spec.Ports, f.flows = []corev1.ServicePort{{Port: 80}, {Port: 81, Protocol: c.protocol}}, strings.Fields(c.flows)
+		if c.affinity {
+			spec.SessionAffinity = corev1.ServiceAffinityClientIP
+		}
+		if c.allNodes {
+			f.advertise("{distribution: AllNodes}")
+		}
+		for minute := range strings.SplitSeq("a@n1 |"+c.pods, "|") {
+			for moment := range strings.SplitSeq(minute, ",") {
+				f.pods(strings.Fields(moment)...)
+			}
+			f.pass(time.Minute)
+		}
+		if c.stays == "" {
+			f.expect(story, "n2 PodElsewhere")
+			continue
+		}
+		f.cordon("n1")
+		f.stays(story, c.stays)
+	}
+}
+
+func TestCountFromBeforeAChangeOfPodsAllowsNoMove(t *testing.T) {
+	f := newFollowing(t)
+	f.services[0].Spec.Ports, f.flows = []corev1.ServicePort{{Port: 53, Protocol: "UDP"}}, []string{"a"}
+	f.pods("a@n1")
+	f.pods("a@n1!", "b@n2")
+	f.pass(time.Minute)
+	f.service("shop", clustertest.WithPods(f.services[0], "b@n2"))
+	f.agree(f)
+	if _, anew := f.planners["n1"].WantsFlows(); !anew {
+		t.Error("the owner asks for no new count")
+	}
+	f.stays("the last count shows only flows to the old pod", v1beta1.StaysFlows)
+	f.pass(0)
+	f.expect("so does the new one", "n2 PodElsewhere")
+}
+
+func TestAddressNeverGoesToAPodThatIsBeingReplaced(t *testing.T) {
+	f := newFollowing(t)
+	f.pods("a@n2")
+	f.move("n1")
+	f.expect("a user moves it", "n1 Requested")
+	f.pods("a@n2", "b@n3?")
+	f.stays("a rolling update begins", v1beta1.StaysPinned)
+	f.pods("a@n2!", "b@n3?")
+	f.stays("only the old pod serves", v1beta1.StaysPodReplaced)
+	f.pods("a@n2!", "b@n3")
+	f.expect("the new one is ready", "n3 PodElsewhere")
+
+	for old, updated := range map[string]string{"n2": "n3", "n3": "n2"} {
+		f = newFollowing(t)
+		f.pods("v1-a@n1")
+		f.pods("v1-a@n1", "v1-b@"+old, "v2-c@"+updated)
+		f.pods("v1-a@n1!", "v1-b@"+old, "v2-c@"+updated)
+		f.expect("the first of two pods is replaced", updated+" PodElsewhere")
+	}
+}
+
+func TestRewrittenPacketsStopOnlyOptionalMoves(t *testing.T) {
+	f := newFollowing(t)
+	f.pods("a@n1")
+	f.ring[2].Health.SawRewrite = true
+	f.pods("b@n2")
+	f.stays("a third node has seen them", v1beta1.StaysPacketsRewritten)
+	f.ring[2].Health.SawRewrite = false
+	f.pass(0)
+	f.expect("its verdict has expired", "n2 PodElsewhere")
+	f.ring[2].Health.SawRewrite = true
+	f.move("n1")
+	f.expect("a user asks", "n1 Requested")
+}
