@@ -80,6 +80,42 @@ func TestClientsLearnOfAShutdown(t *testing.T) {
 	t.Logf("the last of %d clients knew %v after the shutdown began", connections, last.At.Sub(began).Round(time.Millisecond))
 }
 
+// The network of n1 could stop before its containers, so nothing may depend on n1 when its shutdown begins.
+func TestCordonAndDrainLeaveNothingToTheShutdown(t *testing.T) {
+	belongsTo(t, lightPart)
+	needsKubeProxy(t)
+	apply(t, append([]byte(bgpObjects), bgpPeer(lab.RouterPort, "")...))
+	address := addresses(service(t, app.Service{
+		Name: "only-tcp", Selects: "testapp", TCPOnly: true, Annotations: map[string]string{"heraldlb.io/address-pool": "routed"},
+	}))[0]
+	waitForNextHops(t, address, cluster.Nodes()...)
+	reachable(t, lab.Remote, address)
+	const connections = 60 // so that each node gets some
+	held, err := probe.Hold(t.Context(), probe.HoldConfig{
+		Dial: probe.WithoutKeepAlive(cluster.Dialer(lab.Remote)), Address: hostPort(address, app.EchoPort),
+		Count: connections, Stall: time.Hour, Timeout: time.Minute,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer held.Stop()
+
+	defer patchNode(t, "n1", `{"metadata": {"annotations": {"heraldlb.io/drain": null}}, "spec": {"unschedulable": false}}`)
+	patchNode(t, "n1", `{"spec": {"unschedulable": true}}`)
+	waitForNextHops(t, address, cluster.Nodes()[1:]...)
+	ctl := heraldctl(t)
+	ctl.expect(t, 0, "drain n1 --wait --ignore-connections", "no longer announces")
+	ctl.expect(t, 3, "drain n1 --wait --timeout 1s", "use --reset-connections")
+	if breaks := held.Report().Breaks; len(breaks) > 0 {
+		t.Fatalf("the cordon and the drain have ended %d connections", len(breaks))
+	}
+
+	out, code := ctl(t, "drain", "n1", "--reset-connections", "--timeout", "1s")
+	if told := len(held.Report().Breaks); code != 0 || told == 0 || told == connections {
+		t.Errorf("%d of %d clients have got a reset, want those of n1; heraldctl exits with %d:\n%s", told, connections, code, out)
+	}
+}
+
 // servedBy returns an error unless only this node answers for an address, and a request works.
 func servedBy(ctx context.Context, l *lab.Lab, addr netip.Addr, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

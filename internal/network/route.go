@@ -23,9 +23,11 @@ func (r Route) Equal(o Route) bool {
 // gracefulShutdown asks routers to prefer other routes (RFC 8326).
 const gracefulShutdown = 0xffff0000
 
-// Leaving returns the route for the time before this node withdraws it.
+// Leaving returns the route of a node that may stop soon, so that routers prefer others. Some ignore the community unless they
+// are configured for it, but all prefer a shorter AS path.
 func (r Route) Leaving() Route {
 	r.LocalPref = config.Optional{Set: true} // the lowest
+	r.Prepend++
 	r.Communities.Add(config.Communities{Standard: []uint32{gracefulShutdown}})
 	return r
 }

@@ -80,6 +80,9 @@ func (b *bgpPart) update(c *changes) time.Time {
 		}
 		b.routes.SetPeers(names)
 	}
+	if b.state.Nodes[b.node].Cordoned {
+		b.routes.SetEntries(b.steeringEntries())
+	}
 	evaluated := b.routes.Pending()
 	if changed := b.routes.Update(time.Now()); again || len(changed) > 0 {
 		b.driver.Set(b.published.peers, b.routes.Routes())
@@ -99,6 +102,14 @@ func (b *bgpPart) update(c *changes) time.Time {
 		maps.Copy(c.announced, b.routes.TakeUnreported())
 	}
 	return b.routes.Wake()
+}
+
+// steeringEntries returns the interfaces on which requests arrive, unless test packets to some nodes are lost.
+func (b *bgpPart) steeringEntries() []string {
+	if b.published.steering.NotAsked.Exists() {
+		return nil
+	}
+	return b.likelyEntries()
 }
 
 // updatePeers updates the peers of this node with their passwords. A peer whose Secret is missing is suspended, unless there already is a

@@ -37,6 +37,9 @@ type Planner struct {
 	compared    map[netip.Addr]struct{}                  // addresses whose announcement depends on other nodes
 	results     map[string]election.Result               // see judge; cleared when nodes, members or the configuration change
 
+	allSteer bool                // see SetEntries
+	yields   map[netip.Addr]bool // addresses for which routers are to prefer other nodes
+
 	unreported map[netip.Addr]struct{} // see TakeUnreported
 }
 
@@ -57,6 +60,7 @@ func New(cluster *cluster.State) *Planner {
 		withdrawals: map[netip.Addr]withdrawal{},
 		compared:    map[netip.Addr]struct{}{},
 		results:     map[string]election.Result{},
+		yields:      map[netip.Addr]bool{},
 		unreported:  map[netip.Addr]struct{}{},
 	}
 }
@@ -124,6 +128,7 @@ func (r *Planner) Update(now time.Time) map[netip.Prefix][]network.Route {
 	dirty := map[netip.Prefix]struct{}{}
 	for addr := range r.pending {
 		r.announce(addr, r.prefixesOf(addr, now), dirty)
+		r.updateYields(addr)
 	}
 	clear(r.pending)
 	if r.allPrefixes {
@@ -270,7 +275,7 @@ func (r *Planner) routesOf(prefix netip.Prefix) []network.Route {
 		for _, i := range r.announced[addr][prefix] {
 			indices[i] = struct{}{}
 		}
-		leaving = leaving && r.withdrawals[addr].why == election.Draining
+		leaving = leaving && (r.yields[addr] || r.withdrawals[addr].why == election.Draining)
 	}
 	if len(indices) == 0 {
 		return nil

@@ -31,8 +31,8 @@ func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) (set steering.
 	return set
 }
 
-// awayFromCordon returns the set with which this node passes on new TCP connections from routers while it is cordoned. It keeps its
-// routes, because their withdrawal would move the UDP flows of all nodes.
+// awayFromCordon returns the set with which this node passes on new TCP connections from routers while it is cordoned. Routers still
+// use it for addresses with other traffic, and if they have no other route.
 func (s *Planner) awayFromCordon(addr netip.Addr, settled map[string]bool) steering.Set {
 	self := s.cluster.Self
 	announces := func(node string) bool {
