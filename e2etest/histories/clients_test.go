@@ -36,12 +36,12 @@ type target struct {
 	from    string
 	addr    netip.Addr
 	reused  []uint16 // source ports
-	flow    net.Conn // a UDP flow that lasts for the whole history; unused with NoFlow
+	flow    net.Conn // a UDP flow that lasts for the whole history; see plan.Service.HasFlow
 }
 
 func (t target) String() string { return fmt.Sprintf("%s to %s", t.from, t.addr) }
 
-// clients are a host on the LAN, one behind the router, and with egress the pods.
+// clients are a host on the LAN, one behind the router, the caller, and with egress the pods.
 type clients struct {
 	*cluster
 	targets []target
@@ -60,6 +60,7 @@ func startClients(c *cluster) *clients {
 			cs.addTarget(s.Service, lab.Remote, addr)
 		}
 	}
+	cs.addVisitors()
 	server := c.lab.Command(c.Context(), lab.Remote, install.Programs(c.root)[app.Image]) // for the pods
 	c.check(server.Start())
 	c.Cleanup(func() { server.Wait() })
@@ -71,11 +72,16 @@ func (cs *clients) addTarget(s plan.Service, from string, addr netip.Addr) {
 	for range reusedPorts {
 		t.reused = append(t.reused, cs.nextPort())
 	}
-	var err error
-	t.flow, err = cs.lab.Dialer(from)(cs.Context(), "udp", netip.AddrPortFrom(addr, app.EchoPort).String())
-	cs.check(err)
-	cs.Cleanup(func() { t.flow.Close() })
+	t.flow = cs.newFlow(t)
 	cs.targets = append(cs.targets, t)
+}
+
+// newFlow returns a UDP socket for a target. It is closed at the end of the history.
+func (cs *clients) newFlow(t target) net.Conn {
+	flow, err := cs.lab.Dialer(t.from)(cs.Context(), "udp", netip.AddrPortFrom(t.addr, app.EchoPort).String())
+	cs.check(err)
+	cs.Cleanup(func() { flow.Close() })
+	return flow
 }
 
 func (cs *clients) nextPort() uint16 {
@@ -105,6 +111,7 @@ func (cs *clients) connect(state plan.State) error {
 		}
 	}
 	cs.fromPods(state, &opening, cs.add)
+	cs.fromCaller(state, &opening)
 	return opening.wait()
 }
 
@@ -123,12 +130,18 @@ func (cs *clients) openTo(t target, use plan.Use, port uint16) (*connection, err
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t, err)
 	}
-	c.Service, c.PodNode, c.Node = t.service, answer.Node, answer.Node
+	c.Service, c.PodNode, c.Node = t.service, answer.Node, cs.servingNode(t.service, answer)
+	c.pod, c.Forwarded = answer.Pod, cs.Forwards && t.from == lab.Remote
 	c.port, c.name = port, fmt.Sprintf("%s from port %d", t, port)
-	if seen, err := netip.ParseAddrPort(answer.ClientAddress); err == nil && !t.service.Local {
-		c.Node = cs.nodeWith(seen.Addr()) // it has replaced the client's address with its own
-	}
 	return c, nil
+}
+
+// servingNode returns the node whose kube-proxy has chosen the pod that answers a client outside.
+func (cs *clients) servingNode(s plan.Service, answer app.Answer) string {
+	if seen, err := netip.ParseAddrPort(answer.ClientAddress); err == nil && !s.Local {
+		return cs.nodeWith(seen.Addr()) // it has replaced the client's address with its own
+	}
+	return answer.Node
 }
 
 func (cs *clients) serverPort(t target, use plan.Use) uint16 {
@@ -155,7 +168,7 @@ func (cs *clients) fromPods(state plan.State, opening *group, use func(*connecti
 	}
 	server := cs.lab.Host(lab.Remote)
 	for _, node := range slices.DeleteFunc(slices.Clone(state.Pods), func(node string) bool { return !state.Sound(node) }) {
-		dial := probe.FromPod(cs.lab.Dialer(node), net.JoinHostPort(cs.pods[node].Status.PodIP, fmt.Sprint(app.HTTPPort)))
+		dial := probe.FromPod(cs.lab.Dialer(node), httpAddress(cs.pods[node]))
 		for _, to := range []netip.Addr{server.IPv4, server.IPv6} {
 			opening.run(func() error {
 				name := fmt.Sprintf("the pod on %s to %s", node, to)
@@ -164,9 +177,37 @@ func (cs *clients) fromPods(state plan.State, opening *group, use func(*connecti
 					return fmt.Errorf("%s: %w", name, err)
 				}
 				c.Service, c.PodNode, c.Node, c.name = cs.Services[i], node, node, name
+				c.pod = cs.pods[node].Name
 				use(c)
 				return nil
 			})
+		}
+	}
+}
+
+// fromCaller makes the caller open connections to each address, and keeps them.
+func (cs *clients) fromCaller(state plan.State, opening *group) {
+	if cs.Caller == "" || !state.Sound(cs.Caller) {
+		return
+	}
+	if !state.Frozen(plan.APIServer) {
+		cs.check(cs.readPods(cs.Context()))
+	}
+	dial := probe.FromPod(cs.lab.Dialer(cs.Caller), httpAddress(cs.caller))
+	for _, s := range cs.services {
+		for _, to := range s.addrs {
+			name := fmt.Sprintf("the caller on %s to %s", cs.Caller, to)
+			for _, use := range []plan.Use{plan.Idle, plan.Idle, plan.Busy} {
+				opening.run(func() error {
+					c, answer, err := open(cs.Context(), dial, netip.AddrPortFrom(to, app.EchoPort), use)
+					if err == nil {
+						c.Service, c.Inside, c.Node, c.PodNode = s.Service, true, cs.Caller, answer.Node
+						c.name, c.pod = name, answer.Pod
+						cs.add(c)
+					}
+					return wrap(name, err)
+				})
+			}
 		}
 	}
 }
@@ -185,7 +226,7 @@ func (cs *clients) keepBusy() (stop func()) {
 			}
 			cs.mu.Unlock()
 			t := cs.targets[i%len(cs.targets)]
-			if !t.service.NoFlow {
+			if t.service.HasFlow() {
 				t.flow.Write([]byte("anybody there?")) // it fails while the address is unreachable
 			}
 			running.Go(func() { cs.hold(t, plan.Fresh, cs.nextPort()) })
@@ -226,8 +267,10 @@ func (cs *clients) try(ctx context.Context) failures {
 		for range attempts {
 			once("tcp", 80, probe.HTTP)
 		}
-		once("udp", app.EchoPort, probe.Datagram)
-		if t.service.NoFlow {
+		if !t.service.TCPOnly {
+			once("udp", app.EchoPort, probe.Datagram)
+		}
+		if !t.service.HasFlow() {
 			continue
 		}
 		groups[t.addr].run(func() error {
@@ -286,12 +329,14 @@ func wrap(what any, err error) error {
 	return fmt.Errorf("%v: %w", what, err)
 }
 
-// updateEntries adds to each connection the nodes to which its packets were sent since the last call.
+// updateEntries adds to each connection the nodes to which its packets were sent since the last call. It also notes
+// whose pod has been replaced.
 func (cs *clients) updateEntries() {
 	entries := cs.switches.takeEntries()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, c := range cs.held {
+		c.OldPod = cs.oldPods[c.pod] != nil
 		c.Entries = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Entries, entries[c.port]))))
 	}
 }

@@ -58,7 +58,7 @@ metadata: {name: %[1]s}
 spec: {ipAddressPools: [%[1]s], distribution: %[5]s}
 `
 
-// podLabel selects the nodes that have a pod of the Services.
+// podLabel selects the nodes on which a pod of the Services can start.
 const podLabel = "pods"
 
 // cluster is the lab of one history, with Herald and the Services.
@@ -72,6 +72,8 @@ type cluster struct {
 	switches switches
 	networks map[netip.Prefix]string // the node that has these addresses
 	pods     map[string]corev1.Pod   // of the Services, by node
+	caller   corev1.Pod              // see plan.Cluster.Caller
+	oldPods  map[string]io.Closer    // of the last rollout: the request that keeps each from ending, by name
 }
 
 // loadBalancer is a Service with its addresses.
@@ -88,10 +90,11 @@ func startCluster(t *testing.T, root string, h plan.History) *cluster {
 	})
 	c := &cluster{T: t, Cluster: h.Cluster, root: root, lab: own.Lab, kube: own.Kube}
 	t.Cleanup(c.logIfFailed)
-	c.prepareNetwork()
 	c.findNetworks()
+	c.prepareNetwork()
 	c.install(h.Start.Container)
 	c.placePods(h.Start.Pods)
+	c.placeCaller()
 	c.createServices()
 	c.waitForPods(h.Start.Pods)
 	c.waitForRing()
@@ -117,6 +120,9 @@ func (c *cluster) prepareNetwork() {
 	c.switches = watchSwitches(c)
 	if c.Forwards {
 		c.switches.forwardPort()
+	}
+	if c.Filters {
+		c.switches.filterNodes()
 	}
 }
 
@@ -175,13 +181,24 @@ func (c *cluster) install(container bool) {
 
 // placePods starts a pod on each of some nodes.
 func (c *cluster) placePods(nodes []string) {
-	c.kubectl(slices.Concat([]string{"label", "node"}, nodes, []string{podLabel + "=yes"})...)
+	c.allowPodsOn(nodes...)
 	pods := app.Deployment{
 		Replicas: len(nodes), NodeSelector: map[string]string{podLabel: "yes"},
 		ReadinessFailures: 3, StreamInterval: busyInterval, // for a busy machine
-		KeepAlive: time.Hour, // an idle client would answer a keepalive, and so no longer be idle
+		KeepAlive:   time.Hour, // an idle client would answer a keepalive, and so no longer be idle
+		GracePeriod: time.Hour, // the history decides when the old pods of a rollout end
 	}
 	c.check(c.lab.Apply(c.Context(), pods.Manifest()))
+}
+
+// callerName is the name of the Deployment whose pod is a client.
+const callerName = "caller"
+
+func (c *cluster) placeCaller() {
+	if c.Caller != "" {
+		pod := app.Deployment{Name: callerName, Replicas: 1, NodeSelector: map[string]string{corev1.LabelHostname: c.Caller}}
+		c.check(c.lab.Apply(c.Context(), pod.Manifest()))
+	}
 }
 
 func (c *cluster) createServices() {
@@ -211,6 +228,7 @@ func (c *cluster) createServices() {
 
 func serviceManifest(s plan.Service) []byte {
 	svc := app.Service{Name: s.Name, Type: "LoadBalancer", Annotations: map[string]string{"heraldlb.io/address-pool": s.Name}}
+	svc.TCPOnly, svc.SessionAffinity = s.TCPOnly, s.Affinity
 	if s.Local {
 		svc.ExternalTrafficPolicy = "Local"
 	}

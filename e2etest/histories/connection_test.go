@@ -27,6 +27,7 @@ type connection struct {
 	plan.Connection
 	conn net.Conn
 	name string // client, source port and address
+	pod  string // the name of the pod of the Services that is one of its ends
 	port uint16 // the source port; 0 for a connection from a pod
 
 	sending  sync.Mutex

@@ -3,14 +3,12 @@ package histories
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/e2etest/histories/plan"
@@ -43,18 +41,28 @@ func (c *cluster) begin(step plan.Step) {
 	ctx := c.Context()
 	switch step.Kind {
 	case plan.Move:
-		var addrs []netip.Addr
-		for _, s := range c.services {
-			addrs = append(addrs, s.addrs...)
-		}
-		c.move(addrs, step.To)
+		c.move(c.addresses(), step.To)
 	case plan.Drain:
 		c.each(step.Event, func(ctx context.Context, node string) error {
 			_, err := c.heraldctl(ctx, "drain", node)
 			return err
 		})
 	case plan.MovePod:
-		c.movePod(step.Nodes[0], step.To)
+		c.movePod(step)
+	case plan.Rollout:
+		c.rollOut(step)
+	case plan.OldPodsEnd:
+		c.endOldPods()
+	case plan.Cordon:
+		c.kubectl("cordon", step.Nodes[0])
+		time.Sleep(step.For)
+		c.kubectl("uncordon", step.Nodes[0])
+	case plan.Pause:
+		c.briefly(step.For, step.Nodes[0], c.lab.Freeze, c.lab.Thaw)
+	case plan.BlockPort:
+		c.briefly(step.For, step.Nodes[0]+"/eth0", c.lab.Block, c.lab.Heal)
+	case plan.BlockManagement:
+		c.briefly(step.For, step.Nodes[0]+"/mgmt0", c.lab.Block, c.lab.Heal)
 	case plan.RollingUpdate:
 		c.kubectl("--namespace", install.Namespace, "rollout", "restart", "daemonset/"+install.Speaker)
 	case plan.AddContainer, plan.RemoveContainer:
@@ -64,6 +72,9 @@ func (c *cluster) begin(step plan.Step) {
 	case plan.Shutdown:
 		c.kubectl("cordon", step.Nodes[0])
 		c.each(step.Event, c.lab.Shutdown)
+	case plan.NetworkFirst:
+		c.kubectl("cordon", step.Nodes[0])
+		c.each(step.Event, c.lab.ShutdownNetworkFirst)
 	case plan.Halt:
 		c.kubectl("cordon", step.Nodes[0])
 		c.each(step.Event, c.lab.Halt)
@@ -89,6 +100,21 @@ func (c *cluster) begin(step plan.Step) {
 	}
 }
 
+// briefly begins a fault of a target, and ends it after some time.
+func (c *cluster) briefly(d time.Duration, target string, begin, end func(context.Context, string) error) {
+	c.check(begin(c.Context(), target))
+	time.Sleep(d)
+	c.check(end(c.Context(), target))
+}
+
+// addresses returns the addresses of all Services.
+func (c *cluster) addresses() (addrs []netip.Addr) {
+	for _, s := range c.services {
+		addrs = append(addrs, s.addrs...)
+	}
+	return addrs
+}
+
 // end ends a fault.
 func (c *cluster) end(e plan.Event) {
 	switch e.Kind {
@@ -99,7 +125,7 @@ func (c *cluster) end(e plan.Event) {
 		})
 	case plan.PowerFailure:
 		c.each(e, c.lab.Start)
-	case plan.Shutdown, plan.Halt:
+	case plan.Shutdown, plan.NetworkFirst, plan.Halt:
 		c.each(e, c.lab.Start)
 		c.kubectl("uncordon", e.Nodes[0])
 	case plan.PullCable, plan.LosePods:
@@ -167,54 +193,6 @@ func (c *cluster) move(addrs []netip.Addr, to string) {
 	wait.Within(c, patience, func(ctx context.Context) error {
 		_, err := c.heraldctl(ctx, args...)
 		return err
-	})
-}
-
-// movePod deletes the pod on a node, and waits until it has ended and its replacement on another node is ready.
-func (c *cluster) movePod(from, to string) {
-	c.kubectl("label", "node", from, podLabel+"-")
-	c.kubectl("label", "node", to, podLabel+"=yes")
-	c.kubectl("delete", "pod", c.pods[from].Name)
-	wait.Within(c, patience, func(ctx context.Context) error {
-		if err := c.readPods(ctx); err != nil || !ready(c.pods[to]) {
-			return fmt.Errorf("node %s has no ready pod: %v", to, err)
-		}
-		return nil
-	})
-}
-
-// readPods updates pods.
-func (c *cluster) readPods(ctx context.Context) error {
-	list, err := c.kube.CoreV1().Pods(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return err
-	}
-	c.pods = map[string]corev1.Pod{}
-	for _, p := range list.Items {
-		c.pods[p.Spec.NodeName] = p
-	}
-	return nil
-}
-
-func ready(p corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
-}
-
-// waitForPods waits until each of some nodes has a ready pod of the Services.
-func (c *cluster) waitForPods(nodes []string) {
-	c.Helper()
-	wait.Within(c, patience, func(ctx context.Context) error {
-		if err := c.readPods(ctx); err != nil {
-			return err
-		}
-		for _, node := range nodes {
-			if !ready(c.pods[node]) {
-				return fmt.Errorf("node %s has no ready pod; pods are on %v", node, slices.Sorted(maps.Keys(c.pods)))
-			}
-		}
-		return nil
 	})
 }
 

@@ -23,6 +23,8 @@ const (
 	answerTime = 5 * time.Second
 	// holderSkipped limits the time until searches skip a node that has stopped: see docs/steering-internals.md.
 	holderSkipped = 3 * time.Second
+	// stillAsked is how long searches ask a node with pods that has lost the pods' network: see docs/steering.md.
+	stillAsked = 15 * time.Second
 	// containerRestart limits the time until the liveness probe restarts a frozen steering container. Until then, a
 	// further fault can make connections hang: see docs/steering.md.
 	containerRestart = 20 * time.Second
@@ -44,6 +46,8 @@ func (p *player) judgeConnections(step plan.Step) {
 		_, isServed := served[c.Service] // otherwise its connections suffer from what is reported already
 		if got < step.Least(c.Connection) && isServed || got == plan.Corrupted {
 			v := violation{symptom: symptomOf[got], service: c.Service}
+			p.Logf("%v: %s (%s), entries %v, node %s, pod on %s, last line at %s", got, c.name, c.Use, c.Entries, c.Node, c.PodNode,
+				c.lastLine.Load().UTC().Format(time.StampMilli))
 			worse[v] = append(worse[v], c)
 		}
 	}
@@ -107,6 +111,9 @@ func (p *player) outcomes(
 				since = searchesWork
 			}
 			wait = answerTime + max(0, time.Until(c.nextRetransmission(since)))
+			if step.DelaysReset(c.Connection) {
+				wait += 2 * stillAsked // TCP doubles its pauses
+			}
 			if step.After.Frozen(plan.Steering) && step.Least(c.Connection) == plan.Reset {
 				wait += 2 * containerRestart // TCP doubles its pauses
 			}

@@ -1,8 +1,9 @@
 // Package histories asks whether the steering container makes a cluster worse than it is without it.
 //
 // A seed chooses a cluster and a history of events (package plan). The test plays it on a light lab while clients use the
-// Services, and after each event four judges look at the result: connections, truth, quiet and neighbors. Each history is also
-// played without the container. If it fails there, a judge asks too much, or the fault has nothing to do with the container.
+// Services, and after each event six judges look at the result: connections, sessions, placement, truth, quiet and neighbors.
+// Each history is also played without the container. If it fails there, a judge asks too much, or the fault has nothing
+// to do with the container.
 //
 // The judges must never know a fault of Herald. Only the table knownFaults does.
 package histories
@@ -25,7 +26,7 @@ import (
 )
 
 // fixedSeeds are played by default, and in CI.
-var fixedSeeds = []uint64{11, 21, 77101}
+var fixedSeeds = []uint64{77101, 900002, 900001, 900003}
 
 var (
 	newSeeds     = flag.Duration("new-seeds", 0, "for how long to play new seeds, after those of the known faults")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/histories/plan"
+	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/wait"
 )
 
@@ -15,16 +16,17 @@ import (
 type symptom string
 
 const (
-	hangs      symptom = "connections hang"
-	reset      symptom = "connections are reset"
-	corrupted  symptom = "connections deliver wrong data"
-	notServed  symptom = "new connections fail"
-	farFromPod symptom = "connections depend on a further node"
-	falseAlarm symptom = "false alarm"
-	unreported symptom = "a failure is not reported"
-	noisy      symptom = "the idle cluster is not quiet"
-	notListed  symptom = "nft cannot list the rules"
-	notLoaded  symptom = "nft cannot load its own listing"
+	hangs       symptom = "connections hang"
+	reset       symptom = "connections are reset"
+	corrupted   symptom = "connections deliver wrong data"
+	sessionLost symptom = "sessions are lost"
+	notServed   symptom = "new connections fail"
+	farFromPod  symptom = "connections depend on a further node"
+	falseAlarm  symptom = "false alarm"
+	unreported  symptom = "a failure is not reported"
+	noisy       symptom = "the idle cluster is not quiet"
+	notListed   symptom = "nft cannot list the rules"
+	notLoaded   symptom = "nft cannot load its own listing"
 )
 
 // violation is what a judge has found.
@@ -70,11 +72,18 @@ func play(t *testing.T, root string, h plan.History) []violation {
 // playStep makes an event happen while the clients are busy, asks the judges, and opens the connections for the next event.
 func (p *player) playStep(step plan.Step, last bool) {
 	p.Logf("%s event %d, with %d connections: %s", time.Now().UTC().Format(time.TimeOnly), p.event, len(p.clients.all()), step.Event)
+	sessions := p.clients.beginSessions(step)
+	if step.Missed {
+		p.performMissed(step)
+	}
 	stop := p.clients.keepBusy()
-	p.perform(step)
+	if !step.Missed {
+		p.perform(step)
+	}
 	p.judgeConnections(step)
 	p.judgePlacement(step)
 	stop()
+	p.judgeSessions(sessions)
 	idle := glance
 	if last { // no later event would show what the speakers' next attempts cause
 		idle = round
@@ -85,6 +94,23 @@ func (p *player) playStep(step plan.Step, last bool) {
 	if !last {
 		_ = p.clients.connect(step.After) // the judges have found out whether new connections work
 	}
+}
+
+// performMissed makes an event happen that the router misses: see plan.Event.Missed.
+func (p *player) performMissed(step plan.Step) {
+	const (
+		unused   = 4 * time.Second // the former owner finds that it has no connections
+		outdated = 8 * time.Second // the others have had that report for long enough to trust it
+	)
+	p.clients.release(func(*connection) bool { return true })
+	for _, a := range p.addresses() {
+		p.run(lab.Router, "ip", "neighbor", "change", a.String(), "dev", "eth0", "nud", "permanent")
+	}
+	p.perform(step)
+	time.Sleep(unused)
+	_ = p.clients.connect(step.After) // with policy Local, a former owner without a pod drops them
+	time.Sleep(outdated)
+	p.run(lab.Router, "ip", "neighbor", "flush", "dev", "eth0", "nud", "permanent")
 }
 
 func (p *player) report(v violation) {

@@ -70,6 +70,26 @@ func (s switches) forwardPort() {
 	s.run(lab.Switch, "nft", fmt.Sprintf(rules, forwardedPort, app.EchoPort))
 }
 
+// filterNodes drops what nodes send from their own addresses to the pods of other nodes, except to the HTTP port.
+// A NetworkPolicy does that on the pod's node. In the switch, the rules outlast reboots and flushes.
+func (s switches) filterNodes() {
+	const rule = "insert rule bridge histories prerouting %[1]s saddr %[2]s %[1]s daddr %[3]s tcp dport != %[4]d drop\n"
+	var rules []byte
+	for pods := range s.networks {
+		if pods.IsSingleIP() {
+			continue
+		}
+		for _, node := range s.Nodes {
+			family, source := "ip", s.lab.Host(node).Internal4
+			if pods.Addr().Is6() {
+				family, source = "ip6", s.lab.Host(node).Internal6
+			}
+			rules = fmt.Appendf(rules, rule, family, source, pods, app.HTTPPort)
+		}
+	}
+	s.run(lab.Switch, "nft", string(rules))
+}
+
 // frames returns how many frames have entered the switches, and how many of them were TCP resets.
 func (s switches) frames() (all, resets uint64) {
 	counted := map[string]uint64{}

@@ -39,6 +39,12 @@ type Connection struct {
 	// Entries are all nodes to which the network has sent packets of the client. Without the container, a connection
 	// survives only while this is one node.
 	Entries []string
+	// Inside means that the client is a pod on Node. Its packets enter nowhere, because kube-proxy translates them at once.
+	Inside bool
+	// Forwarded means that the switch rewrites packets of this client.
+	Forwarded bool
+	// OldPod means that a rollout has replaced its pod.
+	OldPod bool
 }
 
 // Least returns the worst outcome that a connection may have after the step.
@@ -48,6 +54,8 @@ func (s Step) Least(c Connection) Outcome {
 		return Hangs
 	case c.Use == Outgoing:
 		return s.leastOutgoing(c)
+	case c.Inside:
+		return s.leastInside(c)
 	case s.survives(c):
 		return Alive
 	case s.mayHang(c) && !s.Tells(c):
@@ -58,7 +66,16 @@ func (s Step) Least(c Connection) Outcome {
 
 // leastOutgoing is Least for a connection from a pod. Without the container, it depends on no other node.
 func (s Step) leastOutgoing(c Connection) Outcome {
-	if s.stopsPod(c.PodNode) || s.stopsNode(c.PodNode) || s.forgets(c.PodNode) || s.Kind == RemoveContainer {
+	if s.losesPod(c) || s.stopsNode(c.PodNode) || s.forgets(c.PodNode) || s.Kind == RemoveContainer {
+		return Hangs
+	}
+	return Alive
+}
+
+// leastInside is Least for a client in a pod. It depends on its two pods and their nodes, and never on Herald.
+func (s Step) leastInside(c Connection) Outcome {
+	stopsCaller := slices.ContainsFunc(s.events(), func(e Event) bool { return e.on(c.Node) && e.Process == App })
+	if stopsCaller || s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) || s.forgets(c.Node) {
 		return Hangs
 	}
 	return Alive
@@ -66,8 +83,11 @@ func (s Step) leastOutgoing(c Connection) Outcome {
 
 // survives reports whether a connection must be alive.
 func (s Step) survives(c Connection) bool {
-	if s.stopsPod(c.PodNode) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) {
+	if s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) {
 		return false
+	}
+	if s.looksDead(c) {
+		return slices.Equal(c.Entries, []string{c.Node})
 	}
 	if s.breaksNothing() && s.cluster.canPassOn(c) {
 		return true
@@ -84,14 +104,22 @@ func (s Step) survives(c Connection) bool {
 	return true
 }
 
+// looksDead reports whether a brief fault takes from the node of a connection what the connection needs, while the client
+// sends. Other nodes cannot tell that from its death, so they reset what reaches them.
+func (s Step) looksDead(c Connection) bool {
+	sends := c.Use != Idle && c.Use != ReusedPort
+	needsPort := s.Kind != BlockManagement || c.PodNode != c.Node
+	return s.brief() && s.on(c.Node) && needsPort && sends
+}
+
 // breaksNothing reports whether connections survive the step even if addresses move. The steering container promises that
-// for planned events and for other nodes that stop or start, while the running nodes have no fault. It is also so if only
+// for planned events, brief faults and other nodes that stop or start, while the running nodes have no fault. It is also so if only
 // the container fails, which is no event at all without it.
 func (s Step) breaksNothing() bool {
 	if !s.Before.Container || !s.After.Container {
 		return false
 	}
-	harmless := s.Planned() || s.stops() || s.Process == Steering && !s.Ends
+	harmless := s.Planned() || s.brief() || s.stops() || s.Process == Steering && !s.Ends
 	return harmless && s.Before.runningNodesAreSound()
 }
 
@@ -104,7 +132,12 @@ func (s Step) FollowsPods(svc Service) bool {
 	if svc.Local || !steers || !s.After.runningNodesAreSound() || !slices.ContainsFunc(s.After.Pods, inService) {
 		return false
 	}
-	return svc.AllNodes || !s.cluster.BGP && svc.NoFlow && !s.After.inherited
+	if svc.AllNodes {
+		return !svc.Affinity
+	}
+	survivesMove := svc.TCPOnly && !svc.Affinity
+	replacesOnlyPod := s.Kind == MovePod && len(s.Before.Pods) == 1 && len(s.Before.Faults) == 0
+	return !s.cluster.BGP && !s.After.inherited && (survivesMove || replacesOnlyPod)
 }
 
 // IsNear reports whether a node with a pod serves a connection. With PreferSameNode, it must be that of its own pod.
@@ -116,15 +149,16 @@ func (s Step) IsNear(c Connection) bool {
 func (cl Cluster) canPassOn(c Connection) bool {
 	return !slices.ContainsFunc(c.Entries, func(entry string) bool {
 		otherRack := slices.Contains(cl.SecondRack, entry) != slices.Contains(cl.SecondRack, c.Node)
-		return otherRack || cl.Forwards && entry != c.Node
+		return otherRack || c.Forwarded && entry != c.Node
 	})
 }
 
 // Tells reports whether a client must learn of the end of its connection without sending anything. The steering container
-// promises that for a node that stops in order.
+// promises that for a node that stops in order, with its network last.
 func (s Step) Tells(c Connection) bool {
 	stopsInOrder := s.is(Shutdown, Halt) && !s.Ends && s.on(c.Node)
-	return stopsInOrder && s.Before.Container && s.Before.runningNodesAreSound() && c.Use != Fresh && c.Use != Outgoing
+	outside := c.Use != Outgoing && !c.Inside
+	return stopsInOrder && s.Before.Container && s.Before.runningNodesAreSound() && c.Use != Fresh && outside
 }
 
 // StallsSearch reports whether the search for a connection can pass a node that the step takes off the network. Its packets are
@@ -132,6 +166,13 @@ func (s Step) Tells(c Connection) bool {
 func (s Step) StallsSearch(c Connection) bool {
 	passedOn := slices.ContainsFunc(c.Entries, func(entry string) bool { return entry != c.Node })
 	return passedOn && s.Before.Container && s.Disconnects() && !s.Ends
+}
+
+// DelaysReset reports whether the node of a connection loses the pods' network, and is asked for some more seconds because it has
+// a pod itself.
+func (s Step) DelaysReset(c Connection) bool {
+	losesPods := s.Kind == LosePods && !s.Ends && s.on(c.Node)
+	return losesPods && s.Before.Container && slices.Contains(s.Before.Pods, c.Node)
 }
 
 // mayHang reports whether a connection that breaks can also hang without the container.
@@ -160,6 +201,11 @@ func (s Step) events() []Event { return append([]Event{s.Event}, s.Before.Faults
 // stopsNode reports whether a node forwards no traffic of Services at some time during the step.
 func (s Step) stopsNode(node string) bool {
 	return slices.ContainsFunc(s.events(), func(e Event) bool { return e.on(node) && (e.Disconnects() || e.Kind == FlushRuleset) })
+}
+
+// losesPod reports whether the pod of a connection ends or is frozen.
+func (s Step) losesPod(c Connection) bool {
+	return s.stopsPod(c.PodNode) || s.Kind == OldPodsEnd && c.OldPod
 }
 
 // stopsPod reports whether the pod on a node ends or is frozen.

@@ -13,6 +13,9 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		return Connection{Use: use, Node: node, PodNode: podNode, Entries: entries}
 	}
 	fromPod := Connection{Use: Outgoing, Node: "n1", PodNode: "n1"}
+	inside := Connection{Use: Busy, Inside: true, Node: "n3", PodNode: "n1"}
+	old, forwarded := local(Busy, "n1"), local(Busy, "n1", "n2")
+	old.OldPod, forwarded.Forwarded = true, true
 	for _, tc := range []struct {
 		name          string
 		events        []Event // the last one is judged
@@ -42,6 +45,15 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"a node has lost its rules", []Event{on(FlushRuleset, "n3")}, local(Idle, "n1"), Hangs, Hangs},
 		{"a frozen kube-proxy misses a death", []Event{frozen(KubeProxy, "n3"), on(PowerFailure, "n2")}, cluster(Idle, "n3", "n1", "n3"), Hangs, Hangs},
 		{"it comes from a pod, and another node dies", []Event{on(PowerFailure, "n2")}, fromPod, Alive, Alive},
+		{"its node's network stops first, and it never sends", []Event{on(NetworkFirst, "n3")}, cluster(Silent, "n3", "n1", "n3"), Hangs, Hangs},
+		{"the node of its pod pauses", []Event{on(Pause, "n1")}, cluster(Busy, "n3", "n1", "n3"), Alive, Alive},
+		{"its client is a pod, and the server's node pauses", []Event{on(Pause, "n1")}, inside, Alive, Alive},
+		{"its node pauses, and keeps the address", []Event{on(Pause, "n1")}, local(Busy, "n1"), Alive, Alive},
+		{"its node pauses, and loses the address", []Event{on(Pause, "n1")}, local(Busy, "n1", "n2"), Reset, Reset},
+		{"its node loses a network that it does not need", []Event{on(BlockManagement, "n1")}, local(Busy, "n1", "n2"), Reset, Alive},
+		{"its pod terminates, and still answers", []Event{{Kind: Rollout}}, old, Alive, Alive},
+		{"its pod has terminated", []Event{{Kind: Rollout}, {Kind: OldPodsEnd}}, old, Reset, Reset},
+		{"the address moves, and the switch rewrites it", []Event{{Kind: Move, To: "n2"}}, forwarded, Reset, Reset},
 	} {
 		for container, want := range map[bool]Outcome{false: tc.without, true: tc.with} {
 			steps := History{Start: State{Container: container, Pods: []string{"n1", "n2"}}, Events: tc.events}.Steps()

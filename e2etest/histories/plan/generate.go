@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 )
 
 const (
@@ -12,6 +13,8 @@ const (
 	length = 6
 	// maxFaults is how many faults can be in force at a time. With more, Services are down most of the time.
 	maxFaults = 2
+	// briefSeconds is how long a brief fault lasts at most.
+	briefSeconds = 10
 )
 
 // Generate returns the history of a seed. A change of this file gives other histories to all seeds that are not
@@ -27,14 +30,12 @@ func Generate(seed uint64) History {
 	for len(h.Events) < length || len(g.state.Faults) > 0 {
 		e := g.next(len(h.Events) >= length)
 		h.Events = append(h.Events, e)
+		if e.Kind == Rollout {
+			h.Events = append(h.Events, Event{Kind: OldPodsEnd})
+		}
 		g.state = g.state.after(e)
 		g.waited = g.waited || e.Kind == Wait
 		g.killed = g.state.Frozen(APIServer) && (g.killed || e.Kind == Kill)
-	}
-	for i := range h.Cluster.Services {
-		if s := &h.Cluster.Services[i]; !s.Local && !g.oneIn(4) {
-			s.SameNode, s.NoFlow = s.AllNodes, !s.AllNodes
-		}
 	}
 	return h
 }
@@ -68,8 +69,7 @@ func (g *generator) chooseCluster() {
 	c.Services = slices.Delete(services, omitted, omitted+1)
 	for i := range c.Services {
 		s := &c.Services[i]
-		families := g.IntN(3)
-		s.IPv4, s.IPv6 = families != 0, families != 1
+		g.chooseTraffic(s)
 		if !c.BGP {
 			s.Owner = pick(g, g.state.Pods)
 		}
@@ -84,7 +84,22 @@ func (g *generator) chooseCluster() {
 		c.useOnlyIPv4()
 	case g.oneIn(3):
 		c.Services[g.IntN(len(c.Services))].Egress = true
+	case g.oneIn(3):
+		// With policy Cluster, connections come from the addresses of nodes.
+		c.Filters, c.Services = true, slices.DeleteFunc(c.Services, func(s Service) bool { return !s.Local })
 	}
+	if c.Filters || !g.oneIn(3) {
+		c.Caller = pick(g, c.Nodes)
+	}
+}
+
+// chooseTraffic chooses the IP families, protocols and sessions of a Service.
+func (g *generator) chooseTraffic(s *Service) {
+	families := g.IntN(3)
+	s.IPv4, s.IPv6 = families != 0, families != 1
+	s.TCPOnly, s.Affinity = g.oneIn(2), g.oneIn(4)
+	s.NoFlow = !s.TCPOnly && g.oneIn(2)
+	s.SameNode = s.AllNodes && !s.Local && !s.Affinity && !g.oneIn(4)
 }
 
 func (c *Cluster) useOnlyIPv4() {
@@ -108,19 +123,25 @@ func (g *generator) next(ending bool) Event {
 		f.Ends = true
 		add(5, f)
 	}
-	add(6, Event{Kind: Move, To: g.oneOf(g.state.Pods, g.state.Sound)})
+	add(6, Event{Kind: Move, To: g.oneOf(g.state.Pods, g.state.Sound), Missed: g.routerMisses()})
 	add(4, Event{Kind: Drain, Nodes: g.victims(g.cluster.Nodes, 1)})
-	add(4, Event{Kind: MovePod, Nodes: g.victims(g.state.Pods, 1), To: g.oneOf(g.cluster.Nodes, g.freeForPod)})
+	add(6, g.podMove())
+	add(6, g.rollout())
+	add(4, g.forSeconds(Cordon))
+	add(8, g.forSeconds(Pause))
+	add(8, g.forSeconds(BlockPort))
+	add(10, g.forSeconds(BlockManagement))
 	add(2, Event{Kind: RollingUpdate})
 	add(2, Event{Kind: RemoveContainer})
-	add(5, Event{Kind: Shutdown, Nodes: g.victims(g.cluster.Nodes, 1)})
+	add(3, Event{Kind: NetworkFirst, Nodes: g.victims(g.cluster.Nodes, 1)})
+	add(4, Event{Kind: Shutdown, Nodes: g.victims(g.cluster.Nodes, 1)})
 	add(4, Event{Kind: Halt, Nodes: g.victims(g.withoutPod(), 1)})
 	add(6, Event{Kind: LosePods, Nodes: g.victims(g.cluster.Nodes, 1)})
 	add(7, Event{Kind: PowerFailure, Nodes: g.victims(g.cluster.Nodes, 1)})
 	add(3, Event{Kind: PullCable, Nodes: g.victims(g.cluster.Nodes, 1)})
 	add(2, Event{Kind: Isolate, Nodes: g.victims(g.cluster.Nodes, 1+g.IntN(2))})
 	add(1, Event{Kind: Split, Nodes: g.victims(g.cluster.Nodes, 1+g.IntN(2))})
-	add(4, g.processFault(Kill, Speaker, Speaker, Steering, Steering, Controller, KubeProxy, App, APIServer))
+	add(5, g.processFault(Kill, Speaker, Speaker, Steering, Steering, Controller, KubeProxy, App, APIServer))
 	add(5, g.processFault(Freeze, Speaker, Speaker, Speaker, Controller, KubeProxy, Kubelet, App, APIServer))
 	add(4, g.processFault(Freeze, Steering))
 	add(3, Event{Kind: FlushConntrack, Nodes: g.victims(g.cluster.Nodes, 1)})
@@ -128,6 +149,28 @@ func (g *generator) next(ending bool) Event {
 	add(4, Event{Kind: Wait})
 	return pick(g, events)
 }
+
+// forSeconds returns an event on one node that ends by itself.
+func (g *generator) forSeconds(kind Kind) Event {
+	return Event{Kind: kind, Nodes: g.victims(g.cluster.Nodes, 1), For: time.Duration(1+g.IntN(briefSeconds)) * time.Second}
+}
+
+func (g *generator) podMove() Event {
+	return Event{
+		Kind: MovePod, Nodes: g.victims(g.state.Pods, 1), To: g.oneOf(g.cluster.Nodes, g.freeForPod),
+		For: pick(g, []time.Duration{0, 3 * time.Second}), Missed: g.routerMisses(),
+	}
+}
+
+// rollout returns an event that replaces all pods. One of them may change its node.
+func (g *generator) rollout() Event {
+	if to := g.oneOf(g.cluster.Nodes, g.freeForPod); to != "" && !g.oneIn(3) {
+		return Event{Kind: Rollout, Nodes: g.victims(g.state.Pods, 1), To: to}
+	}
+	return Event{Kind: Rollout}
+}
+
+func (g *generator) routerMisses() bool { return !g.cluster.BGP && !g.state.Disturbed() && g.oneIn(2) }
 
 // processFault returns an event that kills or freezes one of some processes, on one node or two. The kubelet of a light lab
 // cannot be killed without its pods. A frozen one is what Herald sees of a real one that was killed.
@@ -148,7 +191,7 @@ func (g *generator) processFault(kind Kind, processes ...Process) Event {
 // possible reports whether an event can happen in the current state.
 func (g *generator) possible(e Event) bool {
 	s := g.state
-	needsAPI := e.is(Move, Drain, MovePod, Shutdown, Halt) || e.Process == APIServer || e.Process == KubeProxy ||
+	needsAPI := e.is(Move, Drain, MovePod, Shutdown, NetworkFirst, Halt) || e.Process == APIServer || e.Process == KubeProxy ||
 		g.killed && e.is(Kill, Freeze)
 	if e.Ends {
 		needsAPI = e.Process != APIServer
@@ -168,7 +211,11 @@ func (g *generator) possible(e Event) bool {
 		return len(e.Nodes) > 0 && e.To != ""
 	case Drain:
 		return len(e.Nodes) > 0 && !s.Has(Drain)
-	case RollingUpdate: // it would wait for nodes with a fault
+	case Cordon, Pause, BlockPort: // another fault would excuse what they break
+		return !s.Disturbed()
+	case BlockManagement:
+		return g.cluster.TwoNetworks && !s.Disturbed()
+	case RollingUpdate, Rollout: // it would wait for nodes with a fault
 		return !s.Disturbed()
 	case RemoveContainer:
 		return s.Container && !s.Disturbed()
@@ -178,7 +225,7 @@ func (g *generator) possible(e Event) bool {
 		return !s.Has(Isolate, Split) && g.keepsMajority(e)
 	case LosePods: // routers would go on to use the node
 		return g.cluster.TwoNetworks && !g.cluster.BGP && g.keepsMajority(e)
-	case PowerFailure, PullCable, Shutdown, Halt:
+	case PowerFailure, PullCable, Shutdown, NetworkFirst, Halt:
 		return g.keepsMajority(e)
 	}
 	return len(e.Nodes) > 0 || e.Process == APIServer

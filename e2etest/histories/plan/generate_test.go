@@ -25,13 +25,15 @@ func TestSixtySeedsHaveAllKindsOfClustersAndEvents(t *testing.T) {
 		see("nodes", len(h.Cluster.Nodes))
 		see("two networks", h.Cluster.TwoNetworks, "BGP", h.Cluster.BGP)
 		see("two racks", len(h.Cluster.SecondRack) > 0, "forwards", h.Cluster.Forwards)
+		see("filters", h.Cluster.Filters, "caller", h.Cluster.Caller != "")
 		for _, s := range h.Cluster.Services {
 			see("Local", s.Local, "AllNodes", s.AllNodes)
 			see("IPv4", s.IPv4, "IPv6", s.IPv6)
+			see("only TCP", s.TCPOnly, "flow", s.HasFlow(), "affinity", s.Affinity)
 			see("egress", s.Egress)
 		}
 		for _, e := range h.Events {
-			see(e.Kind)
+			see(e.Kind, "missed", e.Missed)
 			if e.Process != "" {
 				see(e.Kind, e.Process)
 				see(e.Kind, "nodes", len(e.Nodes))
@@ -39,10 +41,10 @@ func TestSixtySeedsHaveAllKindsOfClustersAndEvents(t *testing.T) {
 		}
 	}
 	const (
-		clusters  = 5 + 4 + 3 // sizes; networks and protocols; racks and switches
-		services  = 4 + 3 + 2 // policies and distributions; families; egress
-		kinds     = 18
-		processes = 6 + 7 + 2*3 // killed, frozen, and both on up to two nodes
+		clusters  = 5 + 4 + 3 + 3 // sizes; networks and protocols; racks and switches; filters and callers
+		services  = 4 + 3 + 6 + 2 // policies and distributions; families; sessions; egress
+		kinds     = 25 + 2        // the router can miss two
+		processes = 6 + 7 + 2*3   // killed, frozen, and both on up to two nodes
 	)
 	if want := clusters + services + kinds + processes; len(seen) != want {
 		t.Errorf("%d of %d cases occur: %v", len(seen), want, slices.Sorted(maps.Keys(seen)))
@@ -76,7 +78,7 @@ func impossible(c Cluster, s Step) string {
 		return "there is no such container"
 	case !s.Ends && slices.ContainsFunc(append([]string{s.To}, s.Nodes...), s.Before.Off):
 		return "the node is off"
-	case s.Before.Frozen(APIServer) && (s.is(Move, Drain, MovePod, RollingUpdate, Shutdown, Halt) || s.Kind == PowerFailure && s.Ends):
+	case s.Before.Frozen(APIServer) && (s.is(Move, Drain, MovePod, RollingUpdate, Rollout, Cordon, Shutdown, NetworkFirst, Halt) || s.Kind == PowerFailure && s.Ends):
 		return "it needs the API server"
 	case s.Kind == Move && (c.BGP || !slices.Contains(s.Before.Pods, s.To)):
 		return "the addresses cannot move there"

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // History is a cluster and what happens to it. At its end, no fault is in force.
@@ -31,6 +32,10 @@ type Cluster struct {
 	SecondRack []string
 	// Forwards means that the switch tracks connections and forwards a port, as a host of virtual machines does.
 	Forwards bool
+	// Filters means that pods do not admit the addresses of other nodes, as with a NetworkPolicy. All Services then have policy Local.
+	Filters bool
+	// Caller is the node of a further pod, which is a client of the external addresses. It is empty if there is none.
+	Caller   string
 	Services []Service
 }
 
@@ -40,11 +45,16 @@ type Service struct {
 	Local      bool // externalTrafficPolicy is Local
 	AllNodes   bool // the distribution is AllNodes
 	SameNode   bool // trafficDistribution is PreferSameNode
-	NoFlow     bool // its clients have no lasting UDP flow, which keeps an address from following its pods
+	Affinity   bool // sessionAffinity is ClientIP
+	TCPOnly    bool // it has no UDP port
+	NoFlow     bool // its clients have only young UDP sessions, and no lasting flow
 	IPv4, IPv6 bool
 	Egress     bool   // the pods connect to the outside with its addresses
 	Owner      string // of its addresses at the start; empty with BGP
 }
+
+// HasFlow reports whether each client has a UDP flow that lasts for the whole history.
+func (s Service) HasFlow() bool { return !s.TCPOnly && !s.NoFlow }
 
 // Kind is a kind of event.
 type Kind string
@@ -54,8 +64,12 @@ const (
 	Move            Kind = "move of all addresses"
 	Drain           Kind = "drain"
 	MovePod         Kind = "move of a pod"
+	Cordon          Kind = "cordon"
+	Rollout         Kind = "rollout of the application" // the old pods terminate, and go on answering
+	OldPodsEnd      Kind = "end of the old pods"        // it follows each Rollout
 	RollingUpdate   Kind = "rolling update of the speakers"
 	Shutdown        Kind = "cordon and shutdown"
+	NetworkFirst    Kind = "cordon and shutdown, network first"
 	Halt            Kind = "cordon, and stop of all but the kernel" // the firewall is flushed too
 	AddContainer    Kind = "addition of the steering container"
 	RemoveContainer Kind = "removal of the steering container"
@@ -73,6 +87,13 @@ const (
 	FlushConntrack Kind = "conntrack -F"
 	FlushRuleset   Kind = "nft flush ruleset" // it ends with a restart of kube-proxy
 	Wait           Kind = "a minute passes"
+)
+
+// What goes wrong for some seconds, and ends by itself.
+const (
+	Pause           Kind = "pause of the virtual machine"
+	BlockPort       Kind = "blocked port of the clients' network"
+	BlockManagement Kind = "blocked port of the management network"
 )
 
 // Process is a process of a lab, or the name of a container.
@@ -93,10 +114,18 @@ const (
 type Event struct {
 	Kind    Kind
 	Process Process  // that is killed or frozen
-	Nodes   []string // on which it happens; for MovePod, the node that the pod leaves
+	Nodes   []string // on which it happens; for MovePod and Rollout, the node that a pod leaves
 	To      string   // the node to which addresses or a pod move
 	Ends    bool     // it ends the fault that the same event has begun
+	// For is how long a cordon or a brief fault lasts. For MovePod, it is the time between the old pod and the new one.
+	For time.Duration
+	// Missed means that the router misses the announcements, while no client is connected. Clients then connect, and
+	// later the router's outdated ARP and NDP entries expire.
+	Missed bool
 }
+
+// brief reports whether the event is a fault that ends by itself, so soon that TCP rides it out.
+func (e Event) brief() bool { return e.is(Pause, BlockPort, BlockManagement) }
 
 // lasts reports whether the event begins or ends a fault.
 func (e Event) lasts() bool {
@@ -108,13 +137,15 @@ func (e Event) is(kinds ...Kind) bool { return slices.Contains(kinds, e.Kind) }
 func (e Event) on(node string) bool { return slices.Contains(e.Nodes, node) }
 
 // Planned reports whether the steering container promises that the event breaks no connection.
-func (e Event) Planned() bool { return e.is(Move, Drain, MovePod, RollingUpdate) }
+func (e Event) Planned() bool {
+	return e.is(Move, Drain, MovePod, Cordon, Rollout, OldPodsEnd, RollingUpdate)
+}
 
 // Disconnects reports whether the event takes its nodes off a network.
 func (e Event) Disconnects() bool { return e.stops() || e.is(PullCable, LosePods, Isolate, Split) }
 
 // stops reports whether the event ends all processes of its nodes.
-func (e Event) stops() bool { return e.is(PowerFailure, Shutdown, Halt) }
+func (e Event) stops() bool { return e.is(PowerFailure, Shutdown, NetworkFirst, Halt) }
 
 // Step is an event with the states around it.
 type Step struct {
@@ -165,6 +196,12 @@ func (e Event) String() string {
 	if e.To != "" {
 		text += " to " + e.To
 	}
+	if e.For > 0 {
+		text += fmt.Sprint(", for ", e.For)
+	}
+	if e.Missed {
+		text += ", which the router misses"
+	}
 	return text
 }
 
@@ -178,6 +215,12 @@ func (s Service) String() string {
 	}
 	if s.SameNode {
 		facts = append(facts, "PreferSameNode")
+	}
+	if s.Affinity {
+		facts = append(facts, "session affinity")
+	}
+	if s.TCPOnly {
+		facts = append(facts, "only TCP")
 	}
 	if s.NoFlow {
 		facts = append(facts, "no lasting UDP flow")
@@ -212,6 +255,12 @@ func (h History) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d: %d nodes, %s, %s, pods on %s, at first %s the steering container\n",
 		h.Seed, len(h.Cluster.Nodes), networks, protocol, strings.Join(h.Start.Pods, ", "), container)
+	if h.Cluster.Filters {
+		b.WriteString("  The pods do not admit other nodes\n")
+	}
+	if h.Cluster.Caller != "" {
+		fmt.Fprintf(&b, "  A pod on %s is a client\n", h.Cluster.Caller)
+	}
 	for _, s := range h.Cluster.Services {
 		fmt.Fprintf(&b, "  Service %s\n", s)
 	}

@@ -1,6 +1,9 @@
 package plan
 
+import "time"
+
 // recorded are histories that have found a fault, by the seed that had them. They stay as they are when the generator changes.
+// Those from 900001 on were written to show faults in few events.
 var recorded = map[uint64]History{
 	// The frozen speakers go on to report that n4 is down, and the others are no majority.
 	77101: {
@@ -18,6 +21,44 @@ var recorded = map[uint64]History{
 			{Kind: Isolate, Nodes: []string{"n4"}},
 			{Kind: Isolate, Nodes: []string{"n4"}, Ends: true},
 			{Kind: Freeze, Process: Speaker, Nodes: []string{"n1", "n2"}, Ends: true},
+		},
+	},
+	// The owner loses its pod. Only the address without sessions may follow, and n1 keeps connections to a pod that then pauses.
+	900001: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, Caller: "n1", Services: []Service{
+			{Name: "tcp", TCPOnly: true, IPv4: true, Owner: "n1"},
+			{Name: "affinity", TCPOnly: true, Affinity: true, IPv4: true, Owner: "n1"},
+			{Name: "udp", NoFlow: true, IPv6: true, Owner: "n1"},
+		}},
+		Start: State{Container: true, Pods: []string{"n1", "n2"}},
+		Events: []Event{
+			{Kind: MovePod, Nodes: []string{"n1"}, To: "n3", For: 3 * time.Second},
+			{Kind: Pause, Nodes: []string{"n2"}, For: 10 * time.Second},
+		},
+	},
+	// Three times, something only looks gone: a former owner's connections, a node, and pods behind a filter.
+	900002: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, TwoNetworks: true, Filters: true, Caller: "n1", Services: []Service{
+			{Name: "local", Local: true, TCPOnly: true, IPv4: true, IPv6: true, Owner: "n2"},
+		}},
+		Start: State{Container: true, Pods: []string{"n2", "n3"}},
+		Events: []Event{
+			{Kind: Move, To: "n3", Missed: true},
+			{Kind: BlockManagement, Nodes: []string{"n3"}, For: 8 * time.Second},
+			{Kind: Rollout},
+			{Kind: OldPodsEnd},
+		},
+	},
+	// The switch rewrites the packets of one client. The other one keeps its connections.
+	900003: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, Forwards: true, Services: []Service{
+			{Name: "tcp", TCPOnly: true, IPv4: true, Owner: "n1"},
+		}},
+		Start: State{Container: true, Pods: []string{"n1", "n2"}},
+		Events: []Event{
+			{Kind: MovePod, Nodes: []string{"n1"}, To: "n3", For: 3 * time.Second},
+			{Kind: NetworkFirst, Nodes: []string{"n3"}},
+			{Kind: NetworkFirst, Nodes: []string{"n3"}, Ends: true},
 		},
 	},
 }

@@ -20,7 +20,7 @@ type State struct {
 // after returns the state after an event.
 func (s State) after(e Event) State {
 	restarts := e.Kind == RollingUpdate || e.Kind == Kill && e.Process == Speaker
-	s.inherited = s.inherited && e.Kind != MovePod || e.Kind == AddContainer || restarts && len(s.Faults) > 0
+	s.inherited = s.inherited && !e.is(MovePod, Rollout) || e.Kind == AddContainer || restarts && len(s.Faults) > 0
 	switch {
 	case e.Ends:
 		s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f Event) bool {
@@ -28,7 +28,7 @@ func (s State) after(e Event) State {
 		})
 	case e.lasts():
 		s.Faults = append(slices.Clone(s.Faults), e)
-	case e.Kind == MovePod:
+	case e.is(MovePod, Rollout) && e.To != "":
 		s.Pods = append(slices.DeleteFunc(slices.Clone(s.Pods), e.on), e.To)
 	case e.is(AddContainer, RemoveContainer):
 		s.Container = e.Kind == AddContainer
