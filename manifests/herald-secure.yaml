@@ -1829,8 +1829,8 @@ spec:
                     type: string
                   ports:
                     description: |-
-                      ports that Services may have, for all protocols: numbers (443) or inclusive ranges (8000-8099). A Service takes
-                      its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
+                      ports that Services may have, for all protocols: single ones ("443") or inclusive ranges ("8000-8099"). A Service
+                      takes its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
                     items:
                       maxLength: 11
                       minLength: 1
@@ -2050,7 +2050,7 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: 'the pool has no addresses: set addresses, or write dhcp: {}
-                or nodes: {ports: [80, 443]}'
+                or nodes: {ports: ["80", "443"]}'
               rule: has(self.addresses) || has(self.dhcp) || has(self.nodes)
             - message: 'with nodes, all Services use the same addresses: remove addresses,
                 dhcp, exclude, prefixWithin, avoidBuggyIPs, namespaceQuota and egress'

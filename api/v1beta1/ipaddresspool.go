@@ -27,7 +27,7 @@ type IPAddressPool struct {
 
 // IPAddressPoolSpec is the desired state of a pool.
 //
-// +kubebuilder:validation:XValidation:rule=`has(self.addresses) || has(self.dhcp) || has(self.nodes)`,message="the pool has no addresses: set addresses, or write dhcp: {} or nodes: {ports: [80, 443]}"
+// +kubebuilder:validation:XValidation:rule=`has(self.addresses) || has(self.dhcp) || has(self.nodes)`,message=`the pool has no addresses: set addresses, or write dhcp: {} or nodes: {ports: ["80", "443"]}`
 // +kubebuilder:validation:XValidation:rule=`!has(self.nodes) || !has(self.addresses) && !has(self.dhcp) && !has(self.exclude) && !has(self.prefixWithin) && !has(self.namespaceQuota) && !has(self.egress) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)`,message="with nodes, all Services use the same addresses: remove addresses, dhcp, exclude, prefixWithin, avoidBuggyIPs, namespaceQuota and egress"
 // +kubebuilder:validation:XValidation:rule=`!has(self.dhcp) || !has(self.addresses) && !has(self.exclude) && !has(self.prefixWithin) && !(has(self.avoidBuggyIPs) && self.avoidBuggyIPs)`,message="with dhcp, the server chooses the addresses: remove addresses, exclude, prefixWithin and avoidBuggyIPs"
 type IPAddressPoolSpec struct {
@@ -128,13 +128,18 @@ type IPAddressPoolSpec struct {
 
 // PoolNodes selects the nodes whose addresses Services use, and the ports that they may have.
 type PoolNodes struct {
-	// ports that Services may have, for all protocols: numbers (443) or inclusive ranges (8000-8099). A Service takes
-	// its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
+	// ports that Services may have, for all protocols: single ones ("443") or inclusive ranges ("8000-8099"). A Service
+	// takes its ports away from the programs of the nodes. Those of SSH, Kubernetes and Herald are always refused.
 	//
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:XIntOrString
+	// +kubebuilder:validation:items:Type=""
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=11
+	// +kubebuilder:validation:items:Pattern=`^[1-9][0-9]*(-[1-9][0-9]*)?$`
 	// +listType=atomic
-	Ports PortList `json:"ports"`
+	Ports []string `json:"ports"`
 
 	// selectors select the nodes by their labels. A node must match one of them. If omitted, all nodes are selected.
 	//

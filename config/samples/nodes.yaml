@@ -6,7 +6,7 @@ metadata:
 spec:
   autoAssign: false # without this line, Services need not request the pool
   nodes:
-    ports: [80, 443, 8000-8099]
+    ports: ["80", "443", "8000-8099"]
     selectors:
     - matchLabels: {kubernetes.io/os: linux}
     addressType: InternalIP

@@ -24,7 +24,7 @@ func TestRecipeForK3sOnOneNode(t *testing.T) {
 	u.types("kubectl wait --for=condition=heraldlb.io/Allocated=false service/new")
 	u.isRefused("bin/heraldctl status", "NoPools")
 
-	u.types("kubectl apply -f - <<EOF\n" + block(t, "recipes.md", "ports: [80, 443]").Text + "\nEOF")
+	u.types("kubectl apply -f - <<EOF\n" + block(t, "recipes.md", `ports: ["80", "443"]`).Text + "\nEOF")
 	u.types("kubectl wait --for=condition=heraldlb.io/Announced service/traefik service/new")
 	u.answers(node)
 	u.types("bin/heraldctl status")

@@ -1,9 +1,45 @@
 package config
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"heraldlb.io/herald/api/v1beta1"
 )
+
+// hiddenUnknownFields returns the paths of the unknown fields that a strict decoder misses, because PoolNodes decodes itself.
+func hiddenUnknownFields(obj any, tree *yaml.Node) []string {
+	const path, most = "spec.nodes", 100 // the decoder has the same limit
+	nodes, _ := follow(tree, path)
+	if _, isPool := obj.(*v1beta1.IPAddressPool); !isPool || nodes == nil {
+		return nil
+	}
+	all := unknownFields(nodes, reflect.TypeFor[v1beta1.PoolNodes](), path)
+	return all[:min(len(all), most)]
+}
+
+// unknownFields returns the paths of the fields in the value at a path that its type does not have.
+func unknownFields(n *yaml.Node, t reflect.Type, path string) (all []string) {
+	switch fields := fieldsOf(t); {
+	case len(fields) == 0: // a map or a plain value
+	case n.Kind == yaml.SequenceNode:
+		for i, entry := range n.Content {
+			all = append(all, unknownFields(entry, t, fmt.Sprintf("%s[%d]", path, i))...)
+		}
+	case n.Kind == yaml.MappingNode:
+		for i := 0; i+1 < len(n.Content); i += 2 {
+			name := n.Content[i].Value
+			if fields[name] == nil {
+				all = append(all, path+"."+name)
+			}
+			all = append(all, unknownFields(n.Content[i+1], fields[name], path+"."+name)...)
+		}
+	}
+	return all
+}
 
 // maxTypos is by how many letters the name of a field can differ from the one that the user probably means.
 const maxTypos = 2

@@ -24,6 +24,8 @@ func correctForm(path string, want reflect.Kind, typed *yaml.Node) string {
 		return fmt.Sprintf("write %s{}, or its fields in indented lines below it", key)
 	case kind == "mapping":
 		return fmt.Sprintf("write %s{FIELD: VALUE}", key)
+	case path == "spec.nodes.ports": // earlier builds cannot read numbers
+		return fmt.Sprintf("write %s[%q]", key, value)
 	case kind == "list":
 		return fmt.Sprintf("write %s[%s]", key, value)
 	case kind == "string":

@@ -20,11 +20,12 @@ func TestMessagesShowTheCorrectForm(t *testing.T) {
 		{"%", "dhcp:", "dhcp: {}", ""},
 		{"%", "dhcp: true", "dhcp: {}", "line 5"},
 		{"%", "dhcp: yes", "dhcp: {}", "line 5"},
-		{"%", "nodes:", "nodes: {ports: [80, 443]}", ""},
+		{"%", "nodes:", `nodes: {ports: ["80", "443"]}`, ""},
 		{"dhcp:\n    %", "hostname: {name}", `hostname: "{name}"`, "line 6"},
 		{"dhcp:\n    maxLeases: 3\n    %", "hostname: {name}-{namespace}", `hostname: "{name}-{namespace}"`, "line 7"},
 		{"dhcp: {%}", "hostname: lab-{name}", `hostname: "lab-{name}"`, "line 5"},
 		{"dhcp: {%}", "clusterName: 2", `clusterName: "2"`, "line 5"},
+		{"nodes: {%}", "ports: 80", `ports: ["80"]`, "line 5"},
 		{"%", "addresses: 192.0.2.0/28", "addresses: [192.0.2.0/28]", "line 5"},
 	} {
 		got := messages(strings.Replace(c.around, "%", c.typed, 1))

@@ -110,24 +110,30 @@ func (p *parser) document(key string, d document) {
 		}
 	}
 	obj, gvk, err := p.decoder.Decode(text, nil, nil)
-	if strict, ok := runtime.AsStrictDecodingError(err); ok {
-		for _, e := range strict.Errors() {
-			path, isField := unknownField(e)
-			if !isField {
-				p.refuse(place(key, line), ReasonInvalidDocument, "%v", e)
-				continue
-			}
-			p.refuse(place(key, d.line+lineOf(tree, path)-1), ReasonInvalidDocument, "%s has no field %s: %s", gvk.Kind, path, correction(obj, path))
-		}
-		return
-	}
-	if err != nil {
+	strict, isStrict := runtime.AsStrictDecodingError(err)
+	if err != nil && !isStrict {
 		path := ""
 		if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
 			wrong.Field = exactly(tree, wrong)
 			path = wrong.Field
 		}
 		p.refuse(place(key, d.line+lineOf(tree, path)-1), ReasonInvalidDocument, "%s", explain(err, tree))
+		return
+	}
+	unknown := hiddenUnknownFields(obj, tree)
+	if isStrict {
+		for _, e := range strict.Errors() {
+			if path, isField := unknownField(e); isField {
+				unknown = append(unknown, path)
+			} else {
+				p.refuse(place(key, line), ReasonInvalidDocument, "%v", e)
+			}
+		}
+	}
+	for _, path := range unknown {
+		p.refuse(place(key, d.line+lineOf(tree, path)-1), ReasonInvalidDocument, "%s has no field %s: %s", gvk.Kind, path, correction(obj, path))
+	}
+	if isStrict || len(unknown) > 0 {
 		return
 	}
 	p.out.FromConfigMap = p.out.FromConfigMap || d.inConfigMap

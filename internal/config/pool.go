@@ -129,7 +129,7 @@ func (b *builder) pool(p *v1beta1.IPAddressPool) {
 func (b *builder) addresses(v *validator, p *v1beta1.IPAddressPool, out *Pool) {
 	if len(p.Spec.Addresses) == 0 {
 		v.refuse("spec.addresses", ReasonInvalidAddresses,
-			"the pool has no addresses: add at least one prefix or range, or write dhcp: {} or nodes: {ports: [80, 443]}")
+			`the pool has no addresses: add at least one prefix or range, or write dhcp: {} or nodes: {ports: ["80", "443"]}`)
 	}
 	v.limit("spec.addresses", len(p.Spec.Addresses), maxEntries, "entries")
 	var excluded netipx.IPSetBuilder

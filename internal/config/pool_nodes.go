@@ -106,7 +106,7 @@ func (v *validator) poolNodes(spec v1beta1.IPAddressPoolSpec, out *Pool) {
 		v.refuse(field+".addressType", ReasonInvalidValue, "%.64q: must be ExternalIP, InternalIP or Both", t)
 	}
 	if len(spec.Nodes.Ports) == 0 {
-		v.refuse(field+".ports", ReasonInvalidValue, `no Service could use the pool: list ports, such as [80, 443]`)
+		v.refuse(field+".ports", ReasonInvalidValue, `no Service could use the pool: list ports, such as ["80", "443"]`)
 	}
 	v.limit(field+".ports", len(spec.Nodes.Ports), most, "entries")
 	for i, entry := range spec.Nodes.Ports {

@@ -33,6 +33,22 @@ func TestPoolWithAddressesOfNodes(t *testing.T) {
 	}
 }
 
+func TestMistakesWithinNodesAreReportedWithTheirPath(t *testing.T) {
+	for nodes, want := range map[string]string{
+		`{ports: [80], adressType: Both}`: "did you mean spec.nodes.addressType?",
+		`{Ports: [80]}`:                   "did you mean spec.nodes.ports?",
+		`{ports: [80], selectors: [{matchLabels: {a: b}}, {matchLabel: {}}]}`: "has no field spec.nodes.selectors[1].matchLabel:",
+		`{ports: [80], addressType: [Both]}`:                                  "spec.nodes.addressType is a list",
+		`{ports: 80}`:                                                         "spec.nodes.ports is a number and should be a list",
+		`true`:                                                                "spec.nodes is a bool",
+	} {
+		r, problems := ParseFiles(documentsOf("IPAddressPool {nodes: " + nodes + "}"))
+		if len(r.Pools) > 0 || len(problems) != 1 || !strings.Contains(problems[0].Text(), want) {
+			t.Errorf("%s: %d pools and the problems %v, want only %q", nodes, len(r.Pools), problems, want)
+		}
+	}
+}
+
 // An entry is accepted only in its usual spelling.
 func FuzzParsePorts(f *testing.F) {
 	for _, entry := range []string{"80", "1-65535", "", "-", "80-", "0", "080", "+80", "1-2-3", " 80"} {

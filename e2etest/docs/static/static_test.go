@@ -77,6 +77,28 @@ func TestPagesOfFeaturesHaveOneOrder(t *testing.T) {
 	}
 }
 
+// Programs that were built with ae753f7f can list no pool if one has a number among its ports.
+func TestPagesAndSamplesQuoteThePortsOfPools(t *testing.T) {
+	root, pages := documentation(t)
+	files, err := fs.Glob(os.DirFS(root), "config/samples/*.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no samples found: %v", err)
+	}
+	for _, p := range pages {
+		files = append(files, p.Path)
+	}
+	number := regexp.MustCompile(`\bports"?:\s*(\[("[^"]*",\s*)*|(- ".*\s*)*- )\d+`)
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(root, file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := number.Find(text); found != nil {
+			t.Errorf("%s: put the port in quotation marks: %s", file, found)
+		}
+	}
+}
+
 func TestLinksExist(t *testing.T) {
 	root, pages := documentation(t)
 	anchors := map[string][]string{}
