@@ -41,11 +41,12 @@ func (k kindService) manifest() []byte {
 func TestNoAddressOrLeaseChangesBetweenBuilds(t *testing.T) {
 	first := slices.IndexFunc(parts.EarlierBuilds, func(commit string) bool { return strings.HasPrefix(commit, "ae753f7f") })
 	for _, commit := range parts.EarlierBuilds[first:] { // those with all kinds of pool
-		t.Run(commit[:7], func(t *testing.T) { allKindsStay(t, build(t, commit).Manifest) })
+		t.Run(commit[:7], func(t *testing.T) { allKindsStay(t, commit) })
 	}
 }
 
-func allKindsStay(t *testing.T, earlier string) {
+func allKindsStay(t *testing.T, commit string) {
+	earlier := build(t, commit).Manifest
 	without(t)
 	dhcp := server.New(cluster, t.TempDir(), server.Config{Renewal: 10 * time.Second})
 	t.Cleanup(func() {
@@ -64,7 +65,10 @@ func allKindsStay(t *testing.T, earlier string) {
 	s.apply([]byte(threeKinds))
 	services := []kindService{
 		{"listed", "listed", 7000}, {"leased", "leased", 7000}, {"two", "leased,listed", 7000},
-		{"on-nodes", "nodes", 7000}, {"port-of-k0s", "nodes", 9443},
+		{"on-nodes", "nodes", 7000},
+	}
+	if !strings.HasPrefix(commit, "a8fbc14e") { // which refuses this
+		services = append(services, kindService{"port-of-k0s", "nodes", 9443})
 	}
 	for _, svc := range services {
 		s.apply(svc.manifest())
@@ -85,11 +89,12 @@ func allKindsStay(t *testing.T, earlier string) {
 	change("way back", earlier, parts.ImageTag, had)
 	change("second upgrade", defaultManifest(), "dev", had)
 
-	// The earlier build takes the addresses of nodes beside another one for those of a stranger, and leaves them.
 	s.apply(kindService{"on-nodes", "nodes,listed", 7000}.manifest())
 	had = s.announced("192.0.2.102")
 	unread := maps.Clone(had)
-	unread["on-nodes"] = strings.Replace(had["on-nodes"], " Allocated", "", 1)
+	if strings.HasPrefix(commit, "ae753f7f") { // it takes these addresses of nodes for those of a stranger, and leaves them
+		unread["on-nodes"] = strings.Replace(had["on-nodes"], " Allocated", "", 1)
+	}
 	change("way back with two kinds in one Service", earlier, parts.ImageTag, unread)
 	change("third upgrade", defaultManifest(), "dev", had)
 	for name, h := range held {

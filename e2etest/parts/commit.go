@@ -18,13 +18,14 @@ import (
 )
 
 // EarlierBuilds are the commits of builds that are in use, the oldest first. Tests upgrade from each, go back to it, and compare
-// CRDs with it. After the first release, they are the commits of releases.
+// CRDs and Go types with it. After the first release, they are the commits of releases.
 var EarlierBuilds = []string{
 	"b4d1078e988a43ce13d06021f874ef2277c61c90",
 	"dba37c97430f0a02268153e22ffd14a5a279654e",
 	"8c27f6277603012803cb5f5be16416f705f1d4a9",
 	"9a0b47ce2822ecf514482f8597fb5e6dd1ee7b4b",
 	"ae753f7f233050495debb498527f7dab769d5e04",
+	"a8fbc14ea8e660df3f9b99e2c426a8f349aafb1a",
 }
 
 // ErrNoCommit means that the history of a checkout does not contain a commit, for example in a shallow clone.
@@ -127,10 +128,13 @@ func reaches(ctx context.Context, root, commit string) error {
 	return nil
 }
 
-// CheckOut writes the files of a commit to a directory.
-func CheckOut(ctx context.Context, root, commit, to string) error {
+// CheckOut writes the files of a commit to a directory: those under the paths, or all without a path.
+func CheckOut(ctx context.Context, root, commit, to string, paths ...string) error {
+	if err := reaches(ctx, root, commit); err != nil {
+		return err
+	}
 	var archiving, unpacking bytes.Buffer // standard error
-	archive := git(ctx, root, "archive", commit)
+	archive := git(ctx, root, append([]string{"archive", commit}, paths...)...)
 	unpack := exec.CommandContext(ctx, "tar", "-x", "-C", to)
 	archive.Stderr, unpack.Stderr = &archiving, &unpacking
 	files, err := archive.StdoutPipe()
