@@ -168,13 +168,14 @@ func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 		refusal string
 	}{
 		{addPort("on-nodes", 22), "needs port 22"},
-		{addPort("mixed", 9443), "needs port 9443"},
+		{addPort("mixed", 6443), "needs port 6443"},
 		{addPort("on-nodes", 1883), "port 1883 is not in spec.nodes.ports of pool on-nodes"},
 		{addPort("on-nodes", 2002), "Service default/mixed uses port 2002"},
 		{addPort("mixed", 2001), "Service default/same-pods uses port 2001"},
 		{setPorts(`443, "2000-2999"`, "false"), "Service default/on-nodes has port 80"},
 		// The policies are in force now, so these cannot pass by chance.
 		{addPort("on-nodes", 443), ""},
+		{addPort("on-nodes", 9443), ""},
 		{addPort("on-nodes", 2001), ""},
 		{addPort(elsewhere.Name, 22), ""},
 		{setPorts(`80, "2000-2999"`, "false"), ""},

@@ -2305,7 +2305,7 @@ spec:
                       type: object
                     service:
                       description: service is the namespace and name of the Service.
-                        The API server is "default/kubernetes".
+                        The API server, k0s and MicroK8s are "default/kubernetes".
                       type: string
                   required:
                   - port
@@ -4122,8 +4122,7 @@ spec:
   variables:
   - expression: '[[22, 22], [179, 179], [2379, 2382], [3784, 3784], [4784, 4784],
       [4789, 4789], [6081, 6081], [6443, 6444], [7480, 7482], [7947, 7948], [8472,
-      8472], [9345, 9345], [10248, 10259], [8132, 8133], [9443, 9443], [12379, 12379],
-      [16443, 16443], [19001, 19001], [25000, 25000]]'
+      8472], [9345, 9345], [10248, 10259]]'
     name: reserved
   - expression: object.spec.ports.filter(p, variables.reserved.exists(r, r[0] <= p.port
       && p.port <= r[1]) && !oldObject.spec.ports.exists(o, o.port == p.port && o.protocol

@@ -293,7 +293,7 @@ type PortInUse struct {
 	// protocol is "TCP", "UDP" or "SCTP".
 	Protocol string `json:"protocol"`
 
-	// service is the namespace and name of the Service. The API server is "default/kubernetes".
+	// service is the namespace and name of the Service. The API server, k0s and MicroK8s are "default/kubernetes".
 	Service string `json:"service"`
 
 	// assigned: this pool has assigned the port.

@@ -732,7 +732,7 @@ spec:
                       type: object
                     service:
                       description: service is the namespace and name of the Service.
-                        The API server is "default/kubernetes".
+                        The API server, k0s and MicroK8s are "default/kubernetes".
                       type: string
                   required:
                   - port

@@ -57,27 +57,14 @@ var reservedPorts = []reservation{
 	{portRange{10248, 10259}, "the kubelet and other components of Kubernetes"},
 }
 
-// distributionPorts are the same for the nodes of some distributions. Earlier releases assigned them.
-var distributionPorts = []reservation{
-	{portRange{8132, 8133}, "k0s (Konnectivity)"},
-	{portRange{9443, 9443}, "k0s"},
-	{portRange{12379, 12379}, "MicroK8s (etcd)"},
-	{portRange{16443, 16443}, "MicroK8s (the API server)"},
-	{portRange{19001, 19001}, "MicroK8s (dqlite)"},
-	{portRange{25000, 25000}, "MicroK8s (the cluster agent)"},
-}
-
-// PortUser returns who needs a port on the nodes' addresses, or an empty text if Services may get it. mayKeep means that
-// a Service that already has the port keeps it, because most clusters do not need it.
-func PortUser(port int32) (user string, mayKeep bool) {
-	has := func(r reservation) bool { return r.contains(port) }
-	if i := slices.IndexFunc(reservedPorts, has); i >= 0 {
-		return reservedPorts[i].user, false
+// PortUser returns who needs a port on the nodes' addresses, or an empty text if Services may have it.
+func PortUser(port int32) string {
+	for _, r := range reservedPorts {
+		if r.contains(port) {
+			return r.user
+		}
 	}
-	if i := slices.IndexFunc(distributionPorts, has); i >= 0 {
-		return distributionPorts[i].user, true
-	}
-	return "", true
+	return ""
 }
 
 // Allows reports whether the pool lists a port. See also PortUser.

@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -70,7 +69,7 @@ func TestAdmissionPolicyHasTheReservedPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	var ranges []string
-	for _, r := range slices.Concat(reservedPorts, distributionPorts) {
+	for _, r := range reservedPorts {
 		ranges = append(ranges, fmt.Sprintf("[%d, %d]", r.first, r.last))
 	}
 	want := "[" + strings.Join(ranges, ", ") + "]"

@@ -177,16 +177,47 @@ func TestServicesWithTheSamePodsCanBeMerged(t *testing.T) {
 	})
 }
 
+func TestPortOfADistributionIsInUseOnlyOnItsNodes(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := withNodePool(t)
+		label := func(key string) {
+			w.EditNode("n1", func(n *corev1.Node) { n.Labels = map[string]string{key: "true"} })
+		}
+		w.start("")
+		w.service("shop", onPort(80))
+		w.shows("shop", onBothNodes)
+		w.EditService("web", "shop", addPort(9443))
+		w.stillShows("shop", onBothNodes)
+		w.Delete("services", "web", "shop")
+		w.listsPorts("[]")
+
+		time.Sleep(time.Minute) // so that only the label can cause the next status
+		label("node.k0sproject.io/role")
+		const user = " TCP default/kubernetes false map[]}"
+		w.listsPorts("[{8132" + user + " {8133" + user + " {9443" + user + "]") // for the admission policy
+		w.service("admin", onPort(9443))
+		w.shows("admin", "False:PortInUse")
+		w.hasEvent("admin", corev1.EventTypeWarning, eventAllocationFailed, "on 192.0.2.11 is used by k0s")
+
+		label("microk8s.io/cluster")
+		w.shows("admin", onBothNodes)
+		w.nodePool("high", "25000")
+		w.service("agent", onPort(25000), fromPool("high"))
+		w.shows("agent", "False:PortInUse")
+		w.Delete("nodes", "", "n1")
+		w.shows("agent", "192.0.2.12 @high True:AddressAssigned")
+	})
+}
+
 func TestServiceKeepsAPortOfADistributionThatAnEarlierReleaseAssigned(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := withNodePool(t)
+		w.EditNode("n1", func(n *corev1.Node) { n.Labels = map[string]string{"node.k0sproject.io/role": "control-plane"} })
 		w.service("old", onPort(9443), holdingNodes)
-		w.service("new", onPort(8132))
 		w.start("")
-		w.shows("new", "False:PortNotAllowed")
-		w.stillShows("old", onBothNodes)
+		w.stillShows("old", "192.0.2.11 192.0.2.12 @nodes False:PortInUse")
 		w.EditService("web", "old", addPort(8132))
-		w.shows("old", "False:PortNotAllowed")
+		w.shows("old", "192.0.2.12 @nodes False:PortInUse")
 	})
 }
 

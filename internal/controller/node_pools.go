@@ -56,6 +56,7 @@ func (p *nodePart) setNode(n *corev1.Node) {
 	if p.nodes[n.Name] = next; len(next.addresses) == 0 {
 		delete(p.nodes, n.Name)
 	}
+	p.updateDistribution(n.Name, next)
 	p.updateAPIServers()
 	p.state.alloc.SetNodes(p)
 }
@@ -83,6 +84,35 @@ func (p *nodePart) setEndpoints(key types.NamespacedName) {
 		p.state.allocate(e)
 		p.state.releaseUnwanted(e)
 	}
+}
+
+// distributions of Kubernetes need these TCP ports on the nodes to which they give the label.
+var distributions = []struct {
+	name, label string
+	ports       []int32
+}{
+	{"k0s", "node.k0sproject.io/role", []int32{8132, 8133, 9443}},            // Konnectivity, and the API for joining
+	{"MicroK8s", "microk8s.io/cluster", []int32{12379, 16443, 19001, 25000}}, // etcd, API server, dqlite, cluster agent
+}
+
+// updateDistribution marks the ports of a node's distribution as used. They are not vital: the label does not prove
+// that a Service which already has such a port does harm.
+func (p *nodePart) updateDistribution(name string, n poolNode) {
+	user := ipam.User{ID: "ports of the distribution/" + name, Service: cluster.APIService}
+	var addrs []netip.Addr
+	for _, d := range distributions {
+		if !n.labels.Has(d.label) {
+			continue
+		}
+		user.Name = d.name
+		for _, port := range d.ports {
+			user.Ports = append(user.Ports, service.Port{Protocol: corev1.ProtocolTCP, Number: port})
+		}
+		for _, a := range n.addresses {
+			addrs = append(addrs, a.addr)
+		}
+	}
+	p.state.alloc.Use(user, addrs)
 }
 
 // updateAPIServers marks the ports of the API servers on nodes as used.

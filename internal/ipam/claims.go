@@ -90,7 +90,7 @@ func (a *assignments) expandClaims(w *waiter) (refusal *service.Refusal) {
 // which one of its ports is in use. It keeps one that it had first.
 func (a *assignments) expand(t *tenant, c *allocation) (addrs []netip.Addr, why *service.Refusal) {
 	hazard, certain := a.nodes.Hazard()
-	if certain || a.whyNotAllowed(t.req, c.pool) != nil {
+	if certain || whyNotAllowed(t.req, c.pool) != nil {
 		return nil, nil // the selection names the reason
 	}
 	if hazard != nil && !Pending(hazard.Reason) {
@@ -182,7 +182,7 @@ func (a *assignments) homeOnNodes(req *service.Request, held service.Held) *pool
 	}
 	for _, n := range a.pools.onNodes {
 		requested := slices.Contains(req.Pools, n.Name) || len(req.Pools) == 0 && n.AutoAssign
-		permitted := n.serves(req, a.namespaces[req.Key.Namespace].labels) && a.whyNotAllowed(req, n.pool) == nil
+		permitted := n.serves(req, a.namespaces[req.Key.Namespace].labels) && whyNotAllowed(req, n.pool) == nil
 		if requested && permitted && n.hasNodeAddr(held.Addr) {
 			return n.pool
 		}

@@ -116,7 +116,7 @@ func (p *nodeSupply) refuses(d demand, f family) *service.Refusal {
 	if !p.hasRoom(f) {
 		return noNodes(p.pool, f)
 	}
-	if why := d.whyNotAllowed(d.req, p.pool); why != nil {
+	if why := whyNotAllowed(d.req, p.pool); why != nil {
 		return why
 	}
 	for _, addr := range p.addrs[f] {
@@ -169,12 +169,10 @@ func noNodes(p *pool, f family) *service.Refusal {
 }
 
 // whyNotAllowed returns why a Service may not have its ports in a pool even if they are free, or nil.
-func (a *assignments) whyNotAllowed(req *service.Request, p *pool) *service.Refusal {
-	t := a.ports.tenants[req.Key]
-	hasPorts := t != nil && len(t.listed) > 0
+func whyNotAllowed(req *service.Request, p *pool) *service.Refusal {
 	for _, port := range req.Ports {
-		switch user, mayKeep := config.PortUser(port.Number); {
-		case user != "" && !(hasPorts && mayKeep):
+		switch user := config.PortUser(port.Number); {
+		case user != "":
 			return refuse(PortNotAllowed, "port %v on the addresses of nodes belongs to %s: "+
 				"use another port, or request another pool than %s", port, user, p.Name)
 		case p.OnNodes() && !p.Nodes.Allows(port.Number):

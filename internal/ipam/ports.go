@@ -90,8 +90,7 @@ func (a *assignments) updateTenant(req *service.Request) {
 	a.retryPorts(slices.Concat(before.Ports, req.Ports), t)
 	isNew := func(port service.Port) bool { return !slices.Contains(before.Ports, port) }
 	addsReserved := slices.ContainsFunc(req.Ports, func(port service.Port) bool {
-		user, _ := config.PortUser(port.Number)
-		return user != "" && isNew(port)
+		return config.PortUser(port.Number) != "" && isNew(port)
 	})
 	cameFirst := func(_ *User, port service.Port) bool { return isNew(port) }
 	a.setListed(t, slices.DeleteFunc(slices.Clone(t.listed), func(h service.Held) bool {

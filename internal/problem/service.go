@@ -61,7 +61,7 @@ var Unassigned = declareReasons(Problem{
 			"On k3s, start each server with --disable=servicelb. Otherwise, " + clearAddress},
 	{"PortNotAllowed", "the pool has the addresses of nodes, and does not allow a port of the Service",
 		"use another port, or request another pool. Unless the nodes need the port, you can add it to spec.nodes.ports"},
-	{"PortInUse", "another Service or the API server has a port of the Service on the addresses of nodes",
+	{"PortInUse", "another Service or the control plane has a port of the Service on the addresses of nodes",
 		"use another port, or request another pool"},
 	{"NoNodes", "the pool selects no node that has an address for the Service",
 		selectNodes},
