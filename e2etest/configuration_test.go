@@ -140,6 +140,7 @@ func TestPoolInUseIsNotDeleted(t *testing.T) {
 func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 	needsContainers(t, "admission policies")
 	apply(t, poolManifest("on-nodes", `nodes: {ports: [22, 80, 443, 2000-9999]}`))
+	apply(t, poolManifest("mail-on-nodes", `nodes: {ports: ["25", "80"]}`))
 	apply(t, dualStackPool("beside-nodes", 239))
 	for _, svc := range []struct {
 		name, pools, app string
@@ -156,9 +157,18 @@ func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 	}
 	reachable(t, "client", cluster.Host("n1").IPv4)
 	elsewhere := service(t, app.Service{Name: "elsewhere"})
+	if _, err := cluster.Kubectl(t.Context(), "annotate", "service", "same-pods", "heraldlb.io/address-pool-"); err != nil {
+		t.Fatal(err)
+	}
 	addPort := func(name string, port int) []string {
 		return []string{"service", name, "--patch", fmt.Sprintf(`{"spec": {"ports": [{"name": "added", "port": %d}]}}`, port)}
 	}
+	move := func(port int, annotation, value string) []string { // replaces the request, and adds a port
+		const patch = `[{"op": "replace", "path": "/metadata/annotations", "value": {%q: %q}},
+			{"op": "add", "path": "/spec/ports/-", "value": {"name": "added", "port": %d}}]`
+		return []string{"service", "on-nodes", "--type=json", "--patch", fmt.Sprintf(patch, annotation, value, port)}
+	}
+	const pool = "heraldlb.io/address-pool"
 	setPorts := func(ports, release string) []string {
 		const patch = `{"metadata": {"annotations": {"heraldlb.io/allow-release": %q}}, "spec": {"nodes": {"ports": [%s]}}}`
 		return []string{"ipaddresspool", "on-nodes", "--type=merge", "--patch", fmt.Sprintf(patch, release, ports)}
@@ -170,10 +180,21 @@ func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 		{addPort("on-nodes", 22), "needs port 22"},
 		{addPort("mixed", 6443), "needs port 6443"},
 		{addPort("on-nodes", 1883), "port 1883 is not in spec.nodes.ports of pool on-nodes"},
+		{addPort("same-pods", 1883), "port 1883 is not in spec.nodes.ports of pool on-nodes"}, // it requests no pool
 		{addPort("on-nodes", 2002), "Service default/mixed uses port 2002"},
 		{addPort("mixed", 2001), "Service default/same-pods uses port 2001"},
 		{setPorts(`443, "2000-2999"`, "false"), "Service default/on-nodes has port 80"},
+		{move(25, pool, "beside-nodes, on-nodes"), "port 25 is not in spec.nodes.ports of pool on-nodes"},
+		{move(25, "metallb.io/address-pool", "on-nodes"), "port 25 is not in spec.nodes.ports of pool on-nodes"},
+		{move(26, pool, "mail-on-nodes"), "port 26 is not in spec.nodes.ports of pool mail-on-nodes"},
+		{move(22, pool, "beside-nodes"), "needs port 22"},
 		// The policies are in force now, so these cannot pass by chance.
+		{move(25, pool, "beside-nodes"), ""},
+		{move(2002, pool, "beside-nodes"), ""},
+		{move(25, pool, "mail-on-nodes"), ""},
+		{move(25, "metallb.io/address-pool", "beside-nodes"), ""},
+		{move(25, "heraldlb.io/addresses", "192.0.2.239"), ""},
+		{move(25, pool, ""), ""},
 		{addPort("on-nodes", 443), ""},
 		{addPort("on-nodes", 9443), ""},
 		{addPort("on-nodes", 2001), ""},

@@ -4322,9 +4322,8 @@ spec:
   matchConditions:
   - expression: 'has(params.spec.nodes) && object.spec.type == ''LoadBalancer'' &&
       oldObject.?status.?conditions.orValue([]).exists(c, c.type == ''heraldlb.io/Allocated''
-      && (c.message.find(''^(Holds [^;]*; u|U)ses addresses of nodes: [^;]*'') + ''
-      '').contains('' from pool '' + params.metadata.name + '' ''))'
-    name: has-addresses-of-this-pool
+      && c.message.matches(''^(Holds [^;]*; u|U)ses addresses of nodes: ''))'
+    name: has-addresses-of-nodes
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}
@@ -4354,8 +4353,26 @@ spec:
       + '' there: use another port, or first remove it from that Service'''
     reason: Forbidden
   variables:
-  - expression: object.spec.ports.filter(p, !oldObject.spec.ports.exists(o, o.port
-      == p.port && o.protocol == p.protocol))
+  - expression: 'oldObject.status.conditions.exists(c, c.type == ''heraldlb.io/Allocated''
+      && (c.message.find(''^(Holds [^;]*; u|U)ses addresses of nodes: [^;]*'') + ''
+      '').contains('' from pool '' + params.metadata.name + '' ''))'
+    name: hasPool
+  - expression: '[oldObject, object].map(s, s.metadata.?annotations[?''heraldlb.io/address-pool'']
+      .or(s.metadata.?annotations[?''metallb.io/address-pool'']) .or(s.metadata.?annotations[?''metallb.universe.tf/address-pool''])
+      .orValue('''').split('','').map(name, name.trim()).filter(name, name != ''''))'
+    name: pools
+  - expression: '[oldObject, object].map(s, s.metadata.?annotations[?''heraldlb.io/addresses'']
+      .or(s.metadata.?annotations[?''metallb.io/loadBalancerIPs'']) .or(s.metadata.?annotations[?''metallb.universe.tf/loadBalancerIPs''])
+      .orValue('''').trim() + s.spec.?loadBalancerIP.orValue(''''))'
+    name: addresses
+  - expression: 'size(variables.pools[1]) > 0 ? !(params.metadata.name in variables.pools[1])
+      : !(variables.addresses[1] in ['''', variables.addresses[0]]) || size(variables.pools[0])
+      > 0 && !params.spec.?autoAssign.orValue(true)'
+    name: leaves
+  - expression: variables.hasPool && !variables.leaves || variables.pools[1] == [params.metadata.name]
+    name: needsPool
+  - expression: object.spec.ports.filter(p, variables.needsPool && !oldObject.spec.ports.exists(o,
+      o.port == p.port && o.protocol == p.protocol))
     name: added
   - expression: params.spec.nodes.ports.map(entry, string(entry).split('-').map(n,
       int(n)))

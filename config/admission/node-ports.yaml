@@ -17,14 +17,38 @@ spec:
       operations: [UPDATE]
       scope: '*'
   matchConditions:
-  - name: has-addresses-of-this-pool
+  - name: has-addresses-of-nodes
     expression: >-
       has(params.spec.nodes) && object.spec.type == 'LoadBalancer' && oldObject.?status.?conditions.orValue([]).exists(c,
-      c.type == 'heraldlb.io/Allocated' &&
-      (c.message.find('^(Holds [^;]*; u|U)ses addresses of nodes: [^;]*') + ' ').contains(' from pool ' + params.metadata.name + ' '))
+      c.type == 'heraldlb.io/Allocated' && c.message.matches('^(Holds [^;]*; u|U)ses addresses of nodes: '))
   variables:
+  - name: hasPool
+    expression: >-
+      oldObject.status.conditions.exists(c, c.type == 'heraldlb.io/Allocated' &&
+      (c.message.find('^(Holds [^;]*; u|U)ses addresses of nodes: [^;]*') + ' ').contains(' from pool ' + params.metadata.name + ' '))
+  - name: pools # requested before [0] and after [1] the edit, as in internal/service/request.go
+    expression: >-
+      [oldObject, object].map(s, s.metadata.?annotations[?'heraldlb.io/address-pool']
+      .or(s.metadata.?annotations[?'metallb.io/address-pool'])
+      .or(s.metadata.?annotations[?'metallb.universe.tf/address-pool'])
+      .orValue('').split(',').map(name, name.trim()).filter(name, name != ''))
+  - name: addresses # the same for addresses, as text. Those of nodes cannot be requested
+    expression: >-
+      [oldObject, object].map(s, s.metadata.?annotations[?'heraldlb.io/addresses']
+      .or(s.metadata.?annotations[?'metallb.io/loadBalancerIPs'])
+      .or(s.metadata.?annotations[?'metallb.universe.tf/loadBalancerIPs'])
+      .orValue('').trim() + s.spec.?loadBalancerIP.orValue(''))
+  - name: leaves # for other pools, for an address, or by no longer requesting a pool that serves only on request
+    expression: >-
+      size(variables.pools[1]) > 0 ? !(params.metadata.name in variables.pools[1]) :
+      !(variables.addresses[1] in ['', variables.addresses[0]]) ||
+      size(variables.pools[0]) > 0 && !params.spec.?autoAssign.orValue(true)
+  - name: needsPool # after the edit
+    expression: variables.hasPool && !variables.leaves || variables.pools[1] == [params.metadata.name]
   - name: added
-    expression: object.spec.ports.filter(p, !oldObject.spec.ports.exists(o, o.port == p.port && o.protocol == p.protocol))
+    expression: >-
+      object.spec.ports.filter(p,
+      variables.needsPool && !oldObject.spec.ports.exists(o, o.port == p.port && o.protocol == p.protocol))
   - name: ranges
     expression: params.spec.nodes.ports.map(entry, string(entry).split('-').map(n, int(n)))
   - name: unlisted
