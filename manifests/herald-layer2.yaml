@@ -4000,7 +4000,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "1"
+        heraldlb.io/manifest-revision: "2"
     spec:
       containers:
       - env:
@@ -4546,7 +4546,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "1"
+        heraldlb.io/manifest-revision: "2"
     spec:
       containers:
       - env:

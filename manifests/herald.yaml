@@ -3998,7 +3998,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "1"
+        heraldlb.io/manifest-revision: "2"
     spec:
       containers:
       - env:
@@ -4544,7 +4544,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "1"
+        heraldlb.io/manifest-revision: "2"
     spec:
       containers:
       - env:
