@@ -87,6 +87,9 @@ func (c *cluster) begin(step plan.Step) {
 		c.check(c.lab.Partition(ctx, step.Nodes, c.otherSide(step.Event)))
 	case plan.Kill:
 		c.each(step.Event, func(ctx context.Context, target string) error { return c.restart(ctx, step.Process, target) })
+		if c.BGP && step.Process == plan.Speaker {
+			time.Sleep(bfdTime) // until then, the router uses routes that it is about to drop
+		}
 	case plan.Freeze:
 		c.each(step.Event, c.lab.Freeze)
 	case plan.FlushConntrack:
@@ -99,6 +102,9 @@ func (c *cluster) begin(step plan.Step) {
 		c.Fatalf("the event %q cannot be played: add it to cluster.begin", step.Event)
 	}
 }
+
+// bfdTime is the detection time of the BFDProfile slow.
+const bfdTime = 3 * 700 * time.Millisecond
 
 // briefly begins a fault of a target, and ends it after some time.
 func (c *cluster) briefly(d time.Duration, target string, begin, end func(context.Context, string) error) {
