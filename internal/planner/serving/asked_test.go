@@ -195,3 +195,15 @@ func TestConnectionsAreKeptOnlyWhileOtherNodesGetTheNewOnes(t *testing.T) {
 		}
 	}
 }
+
+// The rules answer the questions of a node that returns only on the links of their Table.
+func TestLinkStaysInTheTableAfterItsLastPeer(t *testing.T) {
+	p, members := withManagement(t)
+	for i := range members[1:] {
+		members[1+i].Health.Interfaces = members[1+i].Health.Interfaces[1:]
+	}
+	p.SetMembers(members)
+	if table, _ := p.Update(epoch); len(table.Links) != 2 || len(table.Links[0].Peers) > 0 {
+		t.Errorf("the links are %+v, want eth0 without peers, and mgmt0", table.Links)
+	}
+}

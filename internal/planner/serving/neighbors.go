@@ -25,6 +25,7 @@ func (s *Planner) Neighbors(links []steering.Link, entries []string) (out []stee
 // probed yields the links that searches use, with this node's interfaces: those on which requests arrive, or else the first one.
 // A link that is down or silent is not probed, because the cause is known.
 func (s *Planner) probed(links []steering.Link, entries []string) iter.Seq2[steering.Link, network.Interface] {
+	links = slices.DeleteFunc(slices.Clone(links), func(l steering.Link) bool { return len(l.Peers) == 0 })
 	used := slices.DeleteFunc(slices.Clone(links), func(l steering.Link) bool { return !slices.Contains(entries, l.Interface) })
 	if len(used) == 0 {
 		used = links[:min(len(links), 1)]

@@ -92,7 +92,8 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 	}
 }
 
-// links returns the interfaces of this node on which it reaches other nodes.
+// links returns the interfaces of this node on which it reaches other nodes, or did so. A node that returns there asks this
+// one for connections, also while its rules cannot be changed.
 func (s *Planner) links() (out []steering.Link) {
 	names := slices.Sorted(maps.Keys(s.peers))
 	for _, own := range s.cluster.Links {
@@ -105,7 +106,8 @@ func (s *Planner) links() (out []steering.Link) {
 				})
 			}
 		}
-		if len(l.Peers) > 0 && own.MAC != (network.MAC{}) {
+		wasShared := slices.ContainsFunc(s.lastLinks, func(l steering.Link) bool { return l.Interface == own.Name })
+		if (len(l.Peers) > 0 || wasShared) && own.MAC != (network.MAC{}) {
 			out = append(out, l)
 		}
 	}

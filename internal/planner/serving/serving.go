@@ -31,6 +31,7 @@ type Planner struct {
 	unattended []network.Member        // see SetUnattended
 	exits      []string                // see SetExits
 	peers      map[string]peer         // the other nodes that may be alive
+	lastLinks  []steering.Link         // of the last Table
 	holders    map[netip.Addr]*holders // of each address
 	ports      sourcePorts
 }
@@ -67,8 +68,9 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 		soon(s.cluster.Reunited.Add(cluster.PartingTime))
 	}
 	soon(s.cluster.Lost.At.Add(resetTime))
+	s.lastLinks = s.links()
 	t = steering.Table{
-		Self: s.cluster.Self, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)), Links: s.links(),
+		Self: s.cluster.Self, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)), Links: s.lastLinks,
 		Sets: map[string]steering.Set{}, Addresses: make(map[netip.Addr]string, len(s.cluster.Holders)),
 		NodeLost: now.Before(s.cluster.Lost.At.Add(resetTime)),
 	}

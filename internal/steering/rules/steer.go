@@ -139,7 +139,7 @@ func (s steer) addIngress(l steering.Link) {
 	hook := Hook{Type: Filter, At: Ingress, Device: s.device(l.Interface), Priority: beforeTracking}
 	s.hook(identifier("ingress", l.Interface), hook, func() []Rule {
 		rules := []Rule{NewRule(IsNot(PacketType, ThisHost), Accept).Because("for another host: a switch has flooded it")}
-		if len(l.Peers) > 0 {
+		if isLink := l.MAC != (network.MAC{}); isLink { // and not only an uplink
 			rules = append(rules, s.rememberNewcomers(l)...)
 			rules = append(rules, s.learnExempt(l)...)
 		}
