@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"net/netip"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -13,6 +14,9 @@ const (
 	IPv4Len = 20
 	IPv6Len = 40
 	TCPLen  = 20
+
+	// HeadersLen is how much of a packet ParseSegment needs at most.
+	HeadersLen = IPv6Len + TCPLen
 )
 
 // The flags of a Segment.
@@ -82,4 +86,26 @@ func ParseSegment(b []byte) (s Segment, ok bool) {
 	s.From, s.To = netip.AddrPortFrom(from, binary.BigEndian.Uint16(b)), netip.AddrPortFrom(to, binary.BigEndian.Uint16(b[2:]))
 	s.Seq, s.Ack, s.Flags = binary.BigEndian.Uint32(b[4:]), binary.BigEndian.Uint32(b[8:]), b[13]
 	return s, true
+}
+
+// ReceiveSegments passes on the segments that wait in a packet socket without link headers, up to a limit. It does not block, and
+// ignores frames for other hosts.
+func ReceiveSegments(socket syscall.Conn, limit int, each func(Segment, *unix.SockaddrLinklayer)) error {
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return raw.Control(func(fd uintptr) {
+		var headers [HeadersLen]byte
+		for range limit {
+			n, from, err := unix.Recvfrom(int(fd), headers[:], unix.MSG_DONTWAIT)
+			link, isFrame := from.(*unix.SockaddrLinklayer)
+			if err != nil || !isFrame {
+				return
+			}
+			if s, ok := ParseSegment(headers[:n]); ok && link.Pkttype != unix.PACKET_OTHERHOST {
+				each(s, link)
+			}
+		}
+	})
 }

@@ -13,12 +13,8 @@ import (
 	"heraldlb.io/herald/internal/sockets"
 )
 
-const (
-	// headersLen is how much of a packet is read.
-	headersLen = sockets.IPv6Len + sockets.TCPLen
-	// bufferSize is enough for the segments of about 10,000 connections, if they wait for this process or for ARP.
-	bufferSize = 8 << 20
-)
+// bufferSize is enough for the segments of about 10,000 connections, if they wait for this process or for ARP.
+const bufferSize = 8 << 20
 
 // wire sends segments through the node's packet filter, and sees those of some addresses on all interfaces, in both directions.
 type wire struct {
@@ -41,7 +37,7 @@ func openWire(addresses *sockets.AddressFilter) (*wire, error) {
 func (w *wire) listen(addresses *sockets.AddressFilter) error {
 	const source4, destination4, source6, destination6 = 12, 16, 20, 36 // of IPv6, the last four bytes
 	isIP := append([]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtProto}}, sockets.Require(unix.ETH_P_IP, unix.ETH_P_IPV6)...)
-	filter, err := bpf.Assemble(addresses.Program(isIP, []uint32{source4, destination4, source6, destination6}, headersLen))
+	filter, err := bpf.Assemble(addresses.Program(isIP, []uint32{source4, destination4, source6, destination6}, sockets.HeadersLen))
 	if err != nil {
 		return err
 	}
@@ -80,22 +76,8 @@ func (w *wire) send(s sockets.Segment) {
 
 // receive passes on the segments that wait, up to a limit. Those on the loopback interface are on their way to another node.
 func (w *wire) receive(limit int, each func(s sockets.Segment, leaves bool)) error {
-	raw, err := w.in.SyscallConn()
-	if err != nil {
-		return err
-	}
-	return raw.Control(func(fd uintptr) {
-		var headers [headersLen]byte
-		for range limit {
-			n, from, err := unix.Recvfrom(int(fd), headers[:], unix.MSG_DONTWAIT)
-			link, isFrame := from.(*unix.SockaddrLinklayer)
-			if err != nil || !isFrame {
-				return
-			}
-			if s, ok := sockets.ParseSegment(headers[:n]); ok && link.Pkttype != unix.PACKET_OTHERHOST {
-				each(s, link.Pkttype == unix.PACKET_OUTGOING || link.Hatype == unix.ARPHRD_LOOPBACK)
-			}
-		}
+	return sockets.ReceiveSegments(w.in, limit, func(s sockets.Segment, link *unix.SockaddrLinklayer) {
+		each(s, link.Pkttype == unix.PACKET_OUTGOING || link.Hatype == unix.ARPHRD_LOOPBACK)
 	})
 }
 
