@@ -25,7 +25,7 @@ var floors = [][]string{
 	{"internal/cli/report", "internal/cli/report/reporttest"},
 	{"internal/controlplane"},
 	{"internal/controller", "internal/outage", "internal/speaker"},
-	{"internal/ipam", "internal/planner", "internal/gossip", "internal/layer2", "internal/bgp", "internal/kube", "internal/kube/kubetest", "internal/kube/leader", "internal/kubeproxy", "internal/ping", "internal/dhcp", "internal/reach", "internal/steering/agent", "internal/steering/nft", "internal/steering/reset", "internal/cli/migrate"},
+	{"internal/ipam", "internal/planner", "internal/gossip", "internal/layer2", "internal/bgp", "internal/kube", "internal/kube/kubetest", "internal/kube/leader", "internal/kubeproxy", "internal/ping", "internal/dhcp", "internal/reach", "internal/steering/agent", "internal/steering/nft", "internal/steering/preflight", "internal/steering/reset", "internal/cli/migrate"},
 	{"internal/planner/owner", "internal/planner/routes", "internal/planner/serving", "internal/planner/leases",
 		"internal/steering/rules", "internal/steering/conntrack", "internal/steering/proxy"},
 	{"internal/steering", "internal/netfilter", "internal/netmon", "internal/cluster", "internal/reports",

@@ -158,6 +158,7 @@ var (
 	SourcePort          = &Field{Name: "th sport", Type: port, Source: TransportHeader, Key: 0}
 	TCPSourcePort       = &Field{Name: "tcp sport", Type: port, Source: TransportHeader, Key: 0, Needs: isTCP, Header: 8, Position: 1}
 	TCPDestinationPort  = &Field{Name: "tcp dport", Type: port, Source: TransportHeader, Key: 2, Needs: isTCP}
+	TCPAck              = &Field{Name: "tcp ackseq", Type: integer(4), Source: TransportHeader, Key: 8, Needs: isTCP}
 	TCPFlags            = &Field{Name: "tcp flags", Type: integer(1), Source: TransportHeader, Key: 13, Needs: isTCP}
 	TCPSegmentSize      = &Field{Name: "tcp option maxseg size", Type: integer(2), Source: TCPOption, Key: 2}
 	UDPSourcePort       = &Field{Name: "udp sport", Type: port, Source: TransportHeader, Key: 0, Needs: isUDP}

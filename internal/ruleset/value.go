@@ -59,6 +59,11 @@ func Uint16(n uint16) Value {
 	return Value{strconv.Itoa(int(n)), string(binary.BigEndian.AppendUint16(nil, n))}
 }
 
+// Uint32 returns a number in network byte order.
+func Uint32(n uint32) Value {
+	return Value{strconv.FormatUint(uint64(n), 10), string(binary.BigEndian.AppendUint32(nil, n))}
+}
+
 // Range returns the numbers from first to last, as a key in a set with Ranges. Its Bytes are those of both numbers.
 func Range(first, last uint16) Value {
 	return Value{fmt.Sprintf("%d-%d", first, last), Uint16(first).Bytes + Uint16(last).Bytes}

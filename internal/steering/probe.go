@@ -17,6 +17,18 @@ type Neighbors struct {
 	Nodes []string // at most MaxNeighbors
 }
 
+// PeersOf returns the nodes of some Neighbors with their MAC addresses.
+func (t Table) PeersOf(n Neighbors) (out []Peer) {
+	for _, l := range t.Links {
+		for _, p := range l.Peers {
+			if l.Interface == n.Interface && slices.Contains(n.Nodes, p.Node) {
+				out = append(out, p)
+			}
+		}
+	}
+	return out
+}
+
 // MaxNeighbors is how many nodes of a link are tried before the link counts as failing.
 const MaxNeighbors = 3
 

@@ -56,10 +56,29 @@ func Kept(t steering.Table, selects func(pod netip.Addr, among steering.Pods) bo
 	err = entries(false, func(e entry, raw []byte) {
 		pods, isKept := t.Kept[e.to.Addr()]
 		if isKept && e.isTCPTo(t) && e.isAwaited() && selects(e.server.Addr(), pods) && len(out) < maxKept {
-			out = append(out, Connection{Client: e.from, Service: e.to, Source: e.source, Pod: e.server, raw: slices.Clone(raw)})
+			out = append(out, e.connection(raw))
 		}
 	})
 	return out, err
+}
+
+// Sample returns the connections to some addresses, up to a limit for each. The kernel lists them in the order of a hash.
+func Sample(addrs []netip.Addr, limit int) (out []Connection, err error) {
+	room := map[netip.Addr]int{}
+	for _, addr := range addrs {
+		room[addr] = limit
+	}
+	err = entries(false, func(e entry, raw []byte) {
+		if room[e.to.Addr()] > 0 && e.protocol == unix.IPPROTO_TCP && e.isAwaited() {
+			room[e.to.Addr()]--
+			out = append(out, e.connection(raw))
+		}
+	})
+	return out, err
+}
+
+func (e entry) connection(raw []byte) Connection {
+	return Connection{Client: e.from, Service: e.to, Source: e.source, Pod: e.server, raw: slices.Clone(raw)}
 }
 
 // Forget removes connections from the kernel's table. Newer ones with the same ports stay.

@@ -115,7 +115,10 @@ func (s search) addProbes() {
 		return []Rule{isOwn.Then(Goto(s.chain("probe-leaves", s.probeLeaves)))}
 	})
 	s.hook("probes-in", Hook{Type: Filter, At: Prerouting, Priority: beforeOthers}, func() []Rule {
-		return []Rule{isProbe.Then(Goto(s.chain("probe-arrives", s.probeArrives)))}
+		return []Rule{
+			isProbe.Then(Goto(s.chain("probe-arrives", s.probeArrives))),
+			s.isPreflight(unsureTTL).Then(Drop).Because("a test before a move has come back"),
+		}
 	})
 }
 

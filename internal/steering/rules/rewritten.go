@@ -11,7 +11,16 @@ import (
 // packet, the two collide, and the new one gets another source port. Probes do not show this, because they were not translated.
 //
 // So a node checks that each packet that comes back belongs to a connection about which it has asked. If one does not, it handles
-// that client as without steering, and remembers the connection as evidence for the container.
+// that client as without steering, and remembers the connection as evidence for the container. That is too late for this
+// connection, so package preflight asks the same question before an address moves by choice.
+
+// PreflightAck is the acknowledgment number of that package's test packets.
+const PreflightAck = 0x68657261
+
+// isPreflight matches these packets. The comparison of the TTL comes first, because it excludes nearly all others.
+func (v version) isPreflight(lastTTL uint8) Rule {
+	return NewRule(v.ttlBetween(backTTL, lastTTL), Is(TCPAck, Uint32(PreflightAck)))
+}
 
 // Changed is the set of these connections, in the table of each IP version. Its keys begin with the client's address.
 const Changed = "changed"
