@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"heraldlb.io/herald/internal/steering/agent"
 	"heraldlb.io/herald/internal/steering/conntrack"
 	"heraldlb.io/herald/internal/steering/nft"
+	"heraldlb.io/herald/internal/steering/preflight"
 	"heraldlb.io/herald/internal/steering/proxy"
 	"heraldlb.io/herald/internal/steering/reset"
 )
@@ -137,6 +139,10 @@ func (k *kernel) Probe(t steering.Table) (steering.Outcome, error) {
 
 func (k *kernel) ProbePaths(t steering.Table, paths []steering.Path) ([]steering.Path, error) {
 	return asAdmin(func() ([]steering.Path, error) { return k.driver.ProbePaths(t, paths) })
+}
+
+func (k *kernel) Rewritten(t steering.Table, addrs []netip.Addr) ([]netip.Addr, error) {
+	return asAdmin(func() ([]netip.Addr, error) { return preflight.Rewritten(t, addrs) })
 }
 
 func (k *kernel) ResetOrphans(t steering.Table) (done steering.Resets, again bool, err error) {

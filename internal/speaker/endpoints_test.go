@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/go-kit/log"
@@ -11,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/gossip"
@@ -78,6 +80,7 @@ func (p podLoop) scaleUpAndDown() {
 
 func TestAddressStaysWhileALivingPodHasUDPFlows(t *testing.T) {
 	p := newPodLoop(t, 1)
+	p.container.status.Preflight = steering.Preflight{shopAddress: true}
 	flowsToA := steering.Load{Flows: map[netip.Addr][]netip.Addr{shopAddress: {clustertest.PodAddress("a")}}}
 	for _, step := range []struct {
 		story            string
@@ -95,6 +98,22 @@ func TestAddressStaysWhileALivingPodHasUDPFlows(t *testing.T) {
 		}
 		if p.pods(step.pods...); p.container.counts != step.counts || len(p.health.Misplaced) > 0 != step.reported {
 			t.Errorf("%s: the container counts: %t; misplaced are %v", step.story, p.container.counts, p.health.Misplaced)
+		}
+	}
+}
+
+func TestOwnerReportsWhatTheTestOfItsConnectionsShows(t *testing.T) {
+	p := newPodLoop(t, 1)
+	p.pods("b@n2")
+	if !slices.Equal(p.container.leaving, []netip.Addr{shopAddress}) || len(p.health.Misplaced) > 0 {
+		t.Errorf("at first, the container tests %v, and misplaced are %v", p.container.leaving, p.health.Misplaced)
+	}
+	for _, passed := range []bool{false, true} {
+		p.container.status.Preflight = steering.Preflight{shopAddress: passed}
+		p.step()
+		reason := partOf[*steeringPart](p.Loop).features().Steering.Reason
+		if len(p.health.Misplaced) > 0 != passed || reason == v1beta1.ReasonPacketsRewritten == passed {
+			t.Errorf("passed: %t; misplaced are %v, and steering has the reason %q", passed, p.health.Misplaced, reason)
 		}
 	}
 }

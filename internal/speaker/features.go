@@ -44,7 +44,7 @@ func (s *steeringPart) features() *v1beta1.Features {
 		Outdated:   status.Outdated,
 	}
 	if status.Steers() {
-		f.Steering = featureOf(true, cmp.Or(s.rewritten(), status.NotAsked))
+		f.Steering = featureOf(true, cmp.Or(s.rewritten(), s.failedPreflight(), status.NotAsked))
 	}
 	if fault := s.returnFault(); fault.Exists() || len(status.Returned.Interfaces) > 0 {
 		f.ReturnPath = featureOf(!fault.Exists(), fault)
@@ -58,6 +58,14 @@ func (s *steeringPart) rewritten() (none steering.Fault) {
 		return none
 	}
 	return steering.Rewritten(s.state.RewrittenAt)
+}
+
+// failedPreflight returns the same fault while this node keeps an address because of its own test.
+func (s *steeringPart) failedPreflight() (none steering.Fault) {
+	if !s.status().Preflight.HasFailures() {
+		return none
+	}
+	return steering.Rewritten(s.node)
 }
 
 // egressFeature returns the state of egress. It is active if at least one pod uses the address of its Service.

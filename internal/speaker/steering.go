@@ -1,6 +1,7 @@
 package speaker
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -18,6 +19,8 @@ type Steering interface {
 	Steer(steering.Table)
 	// Count starts or stops counting the connections that this node serves.
 	Count(connections bool)
+	// Preflight sets the addresses whose connections are to be tested, because they would leave this node by choice.
+	Preflight(leaving []netip.Addr)
 	Status() steering.Status
 	Changed() <-chan struct{} // for Status
 }
@@ -59,7 +62,8 @@ func (s *steeringPart) wakeup() (<-chan struct{}, func()) {
 func (s *steeringPart) read(*changes) {
 	status := s.status()
 	s.published.steering = status
-	s.owner.SetFlows(status.Flows, status.Counted)
+	s.owner.SetTraffic(status)
+	s.routes.SetPreflight(status.Preflight)
 }
 
 // status returns what the container does.
@@ -88,6 +92,7 @@ func (s *steeringPart) update(c *changes) time.Time {
 		return time.Time{}
 	}
 	s.updateCount()
+	s.driver.Preflight(append(s.owner.WantsPreflight(), s.routes.WantsPreflight()...))
 	due := !s.wake.IsZero() && !c.now.Before(s.wake)
 	status := s.status()
 	s.returned = s.returned || len(status.Returned.Interfaces) > 0

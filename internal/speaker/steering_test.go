@@ -22,13 +22,15 @@ import (
 
 // fakeSteering is a steering container.
 type fakeSteering struct {
-	status steering.Status
-	table  steering.Table
-	counts bool
+	leaving []netip.Addr
+	status  steering.Status
+	table   steering.Table
+	counts  bool
 }
 
 func (s *fakeSteering) Steer(t steering.Table)   { s.table = t }
 func (s *fakeSteering) Count(on bool)            { s.counts = on }
+func (s *fakeSteering) Preflight(l []netip.Addr) { s.leaving = l }
 func (s *fakeSteering) Status() steering.Status  { return s.status }
 func (s *fakeSteering) Changed() <-chan struct{} { return nil }
 

@@ -1,7 +1,9 @@
 package steering
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/network"
@@ -58,6 +60,13 @@ type Load struct {
 	Flows map[netip.Addr][]netip.Addr `json:"flows,omitempty"`
 }
 
+// Preflight has the addresses whose connections were tested before a move by choice. An address has passed unless the network
+// changes the packets of one of them. Nobody modifies a Preflight.
+type Preflight map[netip.Addr]bool
+
+// HasFailures reports whether an address has not passed.
+func (p Preflight) HasFailures() bool { return slices.Contains(slices.Collect(maps.Values(p)), false) }
+
 // Status is what a speaker knows of its steering container.
 type Status struct {
 	Phase Phase
@@ -77,6 +86,8 @@ type Status struct {
 	// Load is what this node serves, if it is Counted.
 	Load
 	Counted bool
+	// Preflight has the results for the addresses that would leave this node by choice.
+	Preflight Preflight
 	// Lingering are the addresses to which this node has connections although it serves no new ones. It has an address from
 	// the moment that the kernel stops serving it.
 	Lingering network.AddressFilter

@@ -8,6 +8,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/election"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // This file decides when an address leaves an owner that could keep it: for its pods, because of a cordon, or for an even spread.
@@ -32,6 +33,7 @@ type misplacements struct {
 	state     *cluster.State
 	misplaced map[netip.Addr]*address
 	flows     flowCount
+	preflight steering.Preflight
 
 	// At the last change of nodes:
 	schedulable bool   // this node had no cordon
@@ -66,10 +68,14 @@ type hold struct {
 	reason string    // see v1beta1.Announcement.Stays; empty if the address may move
 	until  time.Time // when to decide again although nothing happens; zero for never
 	counts bool      // the decision depends on the flows through this node
+	tests  bool      // it depends on the preflight test, and on nothing else
 }
 
-// unevenBriefly holds an address until its owner has had more than its share for unevenTime. Users do not see it.
-const unevenBriefly = "UnevenBriefly"
+// Users do not see these reasons.
+const (
+	unevenBriefly = "UnevenBriefly" // the owner has not had more than its share for unevenTime
+	untested      = "Untested"      // the preflight test has no result
+)
 
 // readPods reads the pods behind an address from the State.
 func (pl *placement) readPods(s *cluster.State, addr netip.Addr, now time.Time) {
@@ -124,7 +130,11 @@ func (m *misplacements) holdOf(a *address, now time.Time) hold {
 	case len(pl.moves) == mostMoves && now.Sub(pl.moves[0]) < movesTime:
 		return hold{reason: v1beta1.StaysMovedOften, until: pl.moves[0].Add(movesTime)}
 	}
-	return m.suffering(a, now)
+	h := m.suffering(a, now)
+	if h.reason == "" {
+		h.reason, h.tests = m.preflightReason(a.addr), true
+	}
+	return h
 }
 
 // readReport adds to the result of an election whether the owner reports the address as misplaced.
@@ -202,9 +212,14 @@ func (p *Planner) markMisplaced(nodes map[string]struct{}) {
 }
 
 // Misplaced returns the addresses that this node is to report if it steers; sorted.
-func (m *misplacements) Misplaced() (out []netip.Addr) {
+func (m *misplacements) Misplaced() []netip.Addr {
+	return m.addressesWith(func(h hold) bool { return h.reason == "" })
+}
+
+// addressesWith returns the misplaced addresses whose hold matches; sorted.
+func (m *misplacements) addressesWith(matches func(hold) bool) (out []netip.Addr) {
 	for _, a := range m.misplaced {
-		if a.placement.hold.reason == "" {
+		if matches(a.placement.hold) {
 			out = append(out, a.addr)
 		}
 	}
@@ -214,8 +229,8 @@ func (m *misplacements) Misplaced() (out []netip.Addr) {
 
 // WhyKept returns why this node keeps an address although another one would be better; see v1beta1.Announcement.Stays.
 func (m *misplacements) WhyKept(addr netip.Addr) string {
-	if a := m.misplaced[addr]; a != nil && a.placement.hold.reason != unevenBriefly {
-		return a.placement.hold.reason
+	if a := m.misplaced[addr]; a != nil && a.placement.reason != unevenBriefly && a.placement.reason != untested {
+		return a.placement.reason
 	}
 	return ""
 }

@@ -16,16 +16,18 @@ import (
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/plannertest"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // following is three nodes that steer and report their misplaced addresses. All Services have the same pods.
 type following struct {
 	*testing.T
 	*speakers
-	ring     []network.Member
-	services []*corev1.Service
-	flows    []string // the pods with flows to vip
-	moves    []string
+	ring      []network.Member
+	services  []*corev1.Service
+	flows     []string // the pods with flows to vip
+	forwarded bool     // the network changes the packets of a connection
+	moves     []string
 }
 
 func newFollowing(t *testing.T) *following {
@@ -42,7 +44,7 @@ func newFollowing(t *testing.T) *following {
 // pass lets time pass, in steps of a second.
 func (f *following) pass(d time.Duration) {
 	for end := f.now.Add(d); ; f.now = f.now.Add(time.Second) {
-		for range 4 { // the count, the report, the claim, and the end of the report
+		for range 5 { // the count, the test, the report, the claim, and the end of the report
 			f.exchange()
 		}
 		if !f.now.Before(end) {
@@ -59,7 +61,7 @@ func (f *following) exchange() {
 	for i, m := range f.ring {
 		p := f.planners[m.Node]
 		counts, _ := p.WantsFlows()
-		p.SetFlows(flows, counts)
+		p.SetTraffic(steering.Status{Load: steering.Load{Flows: flows}, Counted: counts, Preflight: p.preflightThat(!f.forwarded)})
 		f.ring[i].Health.Misplaced = p.Misplaced()
 	}
 	f.all(func(p *node) { p.SetMembers(f.ring) })
@@ -70,6 +72,15 @@ func (f *following) exchange() {
 			}
 		}
 	}
+}
+
+// preflightThat returns the same result for all addresses that wait for the test.
+func (p *node) preflightThat(passes bool) steering.Preflight {
+	results := steering.Preflight{}
+	for _, addr := range p.WantsPreflight() {
+		results[addr] = passes
+	}
+	return results
 }
 
 // pods replaces the pods; see clustertest.WithPods.

@@ -9,10 +9,11 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // This file decides whether the traffic of an address would survive a move. If steering does not keep all of it, there must be
-// nothing to lose: the pods are new, or the owner's kernel has no flow to them.
+// nothing to lose: the pods are new, or the owner's kernel has no flow to them. What steering keeps must pass a test.
 
 // newPodTime is how long a pod that has begun to serve counts as new. Kubernetes deletes its predecessor meanwhile.
 const newPodTime = 2 * time.Second
@@ -60,20 +61,21 @@ type flowCount struct {
 	outdated bool                        // since the last call of WantsFlows
 }
 
-// SetFlows sets which pods have flows through this node, by address, if they were counted.
-func (p *Planner) SetFlows(pods map[netip.Addr][]netip.Addr, counted bool) {
-	if p.flows.known == counted && maps.EqualFunc(p.flows.pods, pods, slices.Equal) {
+// SetTraffic sets what the steering container has found out about the traffic through this node: the flows, and the preflight test.
+func (p *Planner) SetTraffic(s steering.Status) {
+	sameFlows := p.flows.known == s.Counted && maps.EqualFunc(p.flows.pods, s.Flows, slices.Equal)
+	if sameFlows && maps.Equal(p.preflight, s.Preflight) {
 		return
 	}
-	p.flows.known, p.flows.pods = counted, pods
+	p.flows.known, p.flows.pods, p.preflight = s.Counted, s.Flows, s.Preflight
 	for _, a := range p.misplaced {
-		if a.placement.counts {
+		if a.placement.counts || a.placement.tests {
 			p.dirty[a.addr] = struct{}{}
 		}
 	}
 }
 
-// WantsFlows reports whether a move depends on SetFlows, and whether the next count must begin after this call.
+// WantsFlows reports whether a move depends on the flows, and whether the next count must begin after this call.
 func (m *misplacements) WantsFlows() (wanted, anew bool) {
 	for _, a := range m.misplaced {
 		wanted = wanted || a.placement.counts
@@ -108,4 +110,20 @@ func (m *misplacements) suffering(a *address, now time.Time) (h hold) {
 		}
 	}
 	return h
+}
+
+// WantsPreflight returns the addresses whose move depends only on the preflight test of their TCP connections; sorted.
+func (m *misplacements) WantsPreflight() []netip.Addr {
+	return m.addressesWith(func(h hold) bool { return h.tests })
+}
+
+// preflightReason returns why that test keeps an address here; empty if it has passed.
+func (m *misplacements) preflightReason(addr netip.Addr) string {
+	switch passed, isTested := m.preflight[addr]; {
+	case !isTested:
+		return untested
+	case !passed:
+		return v1beta1.StaysPacketsRewritten
+	}
+	return ""
 }

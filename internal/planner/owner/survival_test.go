@@ -116,3 +116,24 @@ func TestRewrittenPacketsStopOnlyOptionalMoves(t *testing.T) {
 	f.move("n1")
 	f.expect("a user asks", "n1 Requested")
 }
+
+func TestAddressMovesByChoiceOnlyAfterItsConnectionsHavePassedATest(t *testing.T) {
+	f := newFollowing(t)
+	f.pods("a@n1", "b@n2")
+	f.move("n1")
+	f.moves = nil
+	owner := f.planners["n1"]
+	if wanted := owner.WantsPreflight(); len(wanted) > 0 {
+		t.Errorf("%v are tested although they are to stay", wanted)
+	}
+	f.service("shop", clustertest.WithPods(f.services[0], "b@n2"))
+	if f.agree(f); len(owner.Misplaced()) > 0 {
+		t.Error("the owner reports the address before the test")
+	}
+	f.forwarded = true
+	f.pass(2 * time.Hour)
+	f.stays("the network changes the packets of a connection", v1beta1.StaysPacketsRewritten)
+	f.forwarded = false
+	f.pass(0)
+	f.expect("that connection has ended", "n2 PodElsewhere")
+}

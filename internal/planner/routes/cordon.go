@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // This file decides for which addresses a cordoned node asks routers to prefer other nodes. At its shutdown, the network may stop
@@ -37,10 +38,28 @@ func (r *Planner) allSteerOn(names []string) bool {
 // updateYields updates whether routers are to prefer other nodes for an address. That goes on if steering fails later, because the
 // way back would redistribute the traffic too.
 func (r *Planner) updateYields(addr netip.Addr) {
-	if r.hasBetterNode(addr) && (r.yields[addr] || r.allSteer && r.cluster.SurvivesMoves(addr)) {
-		r.yields[addr] = true
-	} else {
+	delete(r.waiting, addr)
+	switch {
+	case !r.hasBetterNode(addr):
 		delete(r.yields, addr)
+	case r.yields[addr] || !r.allSteer || !r.cluster.SurvivesMoves(addr):
+	case r.preflight[addr]:
+		r.yields[addr] = true
+	default:
+		r.waiting[addr] = struct{}{}
+	}
+}
+
+// WantsPreflight returns the addresses for which routers are to prefer other nodes as soon as SetPreflight allows it; sorted.
+func (r *Planner) WantsPreflight() []netip.Addr {
+	return slices.SortedFunc(maps.Keys(r.waiting), netip.Addr.Compare)
+}
+
+// SetPreflight sets what the test of this node's connections to these addresses has shown.
+func (r *Planner) SetPreflight(results steering.Preflight) {
+	if !maps.Equal(r.preflight, results) {
+		r.preflight = results
+		maps.Copy(r.pending, r.waiting)
 	}
 }
 

@@ -11,13 +11,15 @@ import (
 	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/plannertest"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // rack is the planner of n1, which shares a router and a link with n2. Both steer, and have a pod.
 type rack struct {
 	speaker
-	members []network.Member
-	shop    *corev1.Service
+	members   []network.Member
+	shop      *corev1.Service
+	forwarded bool // the network changes the packets of a connection of n1
 }
 
 func newRack(t *testing.T) *rack {
@@ -43,6 +45,12 @@ func (r *rack) isAvoided(cordoned ...string) bool {
 	r.Changed(r.State.Update(epoch))
 	r.SetEntries([]string{"eth0"})
 	r.Planner.Update(epoch)
+	results := steering.Preflight{}
+	for _, addr := range r.WantsPreflight() {
+		results[addr] = !r.forwarded
+	}
+	r.SetPreflight(results)
+	r.Planner.Update(epoch)
 	return r.Routes()[netip.MustParsePrefix("192.0.2.1/32")][0].Equal(network.Route{}.Leaving())
 }
 
@@ -66,6 +74,7 @@ func TestCordonChangesNoRouteIfTrafficWouldSuffer(t *testing.T) {
 		"n2 does not steer":     func(r *rack) { r.members[1].Health.Steers = false },
 		"n2 has no session":     func(r *rack) { r.members[1].Health.Unheard = true },
 		"packets are rewritten": func(r *rack) { r.members[1].Health.SawRewrite = true },
+		"a port is forwarded":   func(r *rack) { r.forwarded = true },
 		"n2 is in another rack": func(r *rack) {
 			r.members[1].Health.Interfaces = []network.Interface{plannertest.On("eth0", "203.0.113.0/24")}
 		},

@@ -18,6 +18,7 @@ import (
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // Planner computes the routes of this node. An address is announced as one or more prefixes, for example as part of an aggregate. Update evaluates
@@ -37,8 +38,10 @@ type Planner struct {
 	compared    map[netip.Addr]struct{}                  // addresses whose announcement depends on other nodes
 	results     map[string]election.Result               // see judge; cleared when nodes, members or the configuration change
 
-	allSteer bool                // see SetEntries
-	yields   map[netip.Addr]bool // addresses for which routers are to prefer other nodes
+	allSteer  bool                    // see SetEntries
+	yields    map[netip.Addr]bool     // addresses for which routers are to prefer other nodes
+	waiting   map[netip.Addr]struct{} // see WantsPreflight
+	preflight steering.Preflight
 
 	unreported map[netip.Addr]struct{} // see TakeUnreported
 }
@@ -61,6 +64,7 @@ func New(cluster *cluster.State) *Planner {
 		compared:    map[netip.Addr]struct{}{},
 		results:     map[string]election.Result{},
 		yields:      map[netip.Addr]bool{},
+		waiting:     map[netip.Addr]struct{}{},
 		unreported:  map[netip.Addr]struct{}{},
 	}
 }

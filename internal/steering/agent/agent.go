@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"net/netip"
 	"time"
 
 	"heraldlb.io/herald/internal/network"
@@ -19,6 +20,8 @@ type request struct {
 	// Count requests the Load. With Recount, the result of an earlier reading is not enough.
 	Count   bool `json:"count,omitempty"`
 	Recount bool `json:"recount,omitempty"`
+	// Leaving are the addresses for which a Preflight is wanted.
+	Leaving []netip.Addr `json:"leaving,omitempty"`
 	// Ending says why the speaker is about to end.
 	Ending steering.Ending `json:"ending,omitempty"`
 	// Ping only asks for an answer. It comes from a liveness probe.
@@ -27,7 +30,7 @@ type request struct {
 
 type response struct {
 	steering.Load
-	// News means that this is no answer: the speaker is to ask again, because the Verdict or NotAsked has changed.
+	// News means that this is no answer: the speaker is to ask again, because the Verdict, NotAsked or Preflight has changed.
 	News bool `json:"news,omitempty"`
 	// Fault is why the kernel does not follow the Table.
 	Fault    steering.Fault   `json:"fault,omitzero"`
@@ -39,6 +42,8 @@ type response struct {
 	// stopped serving since then.
 	Lingering network.AddressFilter `json:"lingering,omitzero"`
 	Unread    bool                  `json:"unread,omitempty"`
+	// Preflight has those of the Leaving addresses that were tested.
+	Preflight steering.Preflight `json:"preflight,omitempty"`
 	// Flushed reports whether the rules of kube-proxy are gone.
 	Flushed bool `json:"flushed,omitempty"`
 	// Returned says by which way answers leave.
@@ -55,6 +60,9 @@ type Kernel interface {
 	Probe(steering.Table) (steering.Outcome, error)
 	// ProbePaths probes some of the Table's paths, and returns those that do not work. It runs at the same time as other methods.
 	ProbePaths(steering.Table, []steering.Path) (lost []steering.Path, err error)
+	// Rewritten returns those of some addresses that have a connection whose packets the network changes between nodes. It runs at
+	// the same time as other methods.
+	Rewritten(steering.Table, []netip.Addr) ([]netip.Addr, error)
 	// ResetOrphans resets the kept connections whose pods are gone, and reports whether others may follow without a new Table.
 	// It takes seconds, and runs at the same time as other methods.
 	ResetOrphans(steering.Table) (done steering.Resets, again bool, err error)

@@ -24,22 +24,23 @@ import (
 
 // kernel records the calls.
 type kernel struct {
-	mu       sync.Mutex
-	applied  []steering.Table
-	renewed  int
-	fails    error
-	flushed  bool
-	off      bool
-	removed  bool
-	ended    bool // all connections
-	inherits bool
-	outcome  steering.Outcome // of each round of probes
-	lost     []steering.Path
-	podEnds  bool          // a pod with kept connections is ending
-	orphans  int           // the calls of ResetOrphans
-	wasReset bool          // before a shutdown
-	slowness time.Duration // of Apply
-	reading  chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
+	mu        sync.Mutex
+	applied   []steering.Table
+	renewed   int
+	fails     error
+	flushed   bool
+	off       bool
+	removed   bool
+	ended     bool // all connections
+	inherits  bool
+	outcome   steering.Outcome // of each round of probes
+	lost      []steering.Path
+	rewritten []netip.Addr
+	podEnds   bool          // a pod with kept connections is ending
+	orphans   int           // the calls of ResetOrphans
+	wasReset  bool          // before a shutdown
+	slowness  time.Duration // of Apply
+	reading   chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
 }
 
 func (k *kernel) Flushed() bool {
@@ -67,6 +68,11 @@ func (k *kernel) Probe(steering.Table) (steering.Outcome, error) {
 func (k *kernel) ProbePaths(steering.Table, []steering.Path) (lost []steering.Path, err error) {
 	k.change(func() { lost = k.lost })
 	return lost, nil
+}
+
+func (k *kernel) Rewritten(steering.Table, []netip.Addr) (out []netip.Addr, err error) {
+	k.change(func() { out = k.rewritten })
+	return out, nil
 }
 
 func (k *kernel) ResetOrphans(steering.Table) (done steering.Resets, again bool, err error) {

@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/netip"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -46,6 +48,7 @@ type Client struct {
 	followed *steering.Table // the last one that the server has answered to
 	counts   bool
 	recount  bool // no request was sent since counts has changed
+	leaving  []netip.Addr
 	ending   steering.Ending
 	answered steering.Status // as the last answer says
 	owed     time.Time       // since when the server owes an answer; zero if it owes none
@@ -85,6 +88,16 @@ func (c *Client) Count(connections bool) {
 	if c.counts != connections {
 		c.counts, c.recount = connections, true
 		c.answered.Counted, c.status.Counted = false, false
+		idle.Notify(c.wake)
+	}
+}
+
+// Preflight sets the addresses that would leave this node by choice. The Status then shows whether their connections would survive.
+func (c *Client) Preflight(leaving []netip.Addr) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Equal(c.leaving, leaving) {
+		c.leaving = leaving
 		idle.Notify(c.wake)
 	}
 }
@@ -263,7 +276,7 @@ func (c *Client) nextRequest(sent *steering.Table) (r request, due bool) {
 		if c.table != sent {
 			r.Table = c.table
 		}
-		r.Count, r.Recount, r.Ending = c.counts, c.recount, c.ending
+		r.Count, r.Recount, r.Leaving, r.Ending = c.counts, c.recount, c.leaving, c.ending
 		c.recount = false
 		if due = c.table != nil || r.Ending != steering.Restart; due {
 			c.owe()
@@ -282,7 +295,7 @@ func (c *Client) record(r request, answer response, sent *steering.Table) {
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
 		s.Flushed, s.Lingering, s.Load, s.Counted = answer.Flushed, answer.Lingering, answer.Load, r.Count && !c.recount
-		s.NotAsked = answer.NotAsked
+		s.NotAsked, s.Preflight = answer.NotAsked, answer.Preflight
 		if r.Table != nil {
 			s.Exits = r.Table.Egress.Pods
 		}

@@ -63,6 +63,7 @@ func newPod(t *testing.T, k *kernel) *pod {
 	}
 	go s.probe(t.Context())
 	go s.probePaths(t.Context())
+	go s.testLeaving(t.Context())
 	go s.resetKept(t.Context())
 	go p.Run(t.Context())
 	return p

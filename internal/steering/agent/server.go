@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"reflect"
 	"sync"
@@ -55,6 +56,7 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 	go s.forget(serving)
 	go s.probe(serving)
 	go s.probePaths(serving)
+	go s.testLeaving(serving)
 	go s.resetKept(serving)
 	go s.updatePortUse(serving)
 	go s.updateLingering(serving)
@@ -84,6 +86,7 @@ type signals struct {
 	stopped     chan struct{} // there may be new lingering connections
 	unprobed    chan struct{} // it is time for probes
 	pathsDue    chan struct{} // likewise, for the paths to holders
+	untested    chan struct{} // a further address would leave this node by choice
 	podsChanged chan struct{} // kept connections may have to end
 }
 
@@ -111,6 +114,8 @@ type server struct {
 	unknown     bool                   // other nodes may not know of the last change of judge.Works yet
 	speakers    map[chan struct{}]bool // each receives a value when the verdict has changed
 	ending      steering.Ending        // of the last request
+	leaving     []netip.Addr           // likewise, while this node steers
+	preflight   steering.Preflight     // for these
 
 	packets  steering.Packets // as last read
 	load     steering.Load
@@ -123,7 +128,8 @@ func newServer(kernel Kernel, logger log.Logger) *server {
 	s := &server{
 		kernel: kernel, logger: logger, speakers: map[chan struct{}]bool{},
 		signals: signals{
-			lost: signal(), egress: signal(), stopped: signal(), unprobed: signal(), pathsDue: signal(), podsChanged: signal(),
+			lost: signal(), egress: signal(), stopped: signal(), unprobed: signal(), pathsDue: signal(),
+			untested: signal(), podsChanged: signal(),
 		},
 	}
 	s.judge.Works = kernel.Steers() && kernel.Inherits() // a pause for the first probes would break connections
@@ -192,6 +198,8 @@ func (s *server) handle(r request, news chan struct{}) response {
 	answer.Fault, answer.Verdict, answer.NotAsked = faultOf(err), s.verdict(), steering.NotAsked(s.paths.Silent())
 	answer.Returned, answer.Flushed = s.applyReturn(), s.kernel.Flushed()
 	s.noteFaults(answer)
+	s.setLeaving(r.Leaving)
+	answer.Preflight = s.preflight
 	return answer
 }
 
