@@ -89,7 +89,7 @@ func (s Step) survives(c Connection) bool {
 	if s.looksDead(c) {
 		return slices.Equal(c.Entries, []string{c.Node})
 	}
-	if s.breaksNothing() && s.cluster.canPassOn(c) {
+	if s.breaksNothing() && (s.cluster.canPassOn(c) || s.mayStay(c)) {
 		return true
 	}
 	if len(c.Entries) != 1 || s.stopsNode(c.Entries[0]) {
@@ -110,6 +110,12 @@ func (s Step) looksDead(c Connection) bool {
 	sends := c.Use != Idle && c.Use != ReusedPort
 	needsPort := s.Kind != BlockManagement || c.PodNode != c.Node
 	return s.brief() && s.on(c.Node) && needsPort && sends
+}
+
+// mayStay reports whether nothing forces the address of a connection to move. Then Herald must not move it if that breaks the
+// connection. It cannot know of one that opens during the move.
+func (s Step) mayStay(c Connection) bool {
+	return s.is(MovePod, Cordon, Rollout, OldPodsEnd) && !c.Service.Local && c.Use != Fresh
 }
 
 // breaksNothing reports whether connections survive the step even if addresses move. The steering container promises that

@@ -15,7 +15,8 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 	fromPod := Connection{Use: Outgoing, Node: "n1", PodNode: "n1"}
 	inside := Connection{Use: Busy, Inside: true, Node: "n3", PodNode: "n1"}
 	old, forwarded := local(Busy, "n1"), local(Busy, "n1", "n2")
-	old.OldPod, forwarded.Forwarded = true, true
+	forwardedToOther := cluster(Busy, "n3", "n1", "n3", "n2")
+	old.OldPod, forwarded.Forwarded, forwardedToOther.Forwarded = true, true, true
 	for _, tc := range []struct {
 		name          string
 		events        []Event // the last one is judged
@@ -54,6 +55,7 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"its pod terminates, and still answers", []Event{{Kind: Rollout}}, old, Alive, Alive},
 		{"its pod has terminated", []Event{{Kind: Rollout}, {Kind: OldPodsEnd}}, old, Reset, Reset},
 		{"the address moves, and the switch rewrites it", []Event{{Kind: Move, To: "n2"}}, forwarded, Reset, Reset},
+		{"it could stay, and the switch rewrites it", []Event{on(Cordon, "n3")}, forwardedToOther, Reset, Alive},
 	} {
 		for container, want := range map[bool]Outcome{false: tc.without, true: tc.with} {
 			steps := History{Start: State{Container: container, Pods: []string{"n1", "n2"}}, Events: tc.events}.Steps()

@@ -49,7 +49,7 @@ var recorded = map[uint64]History{
 			{Kind: OldPodsEnd},
 		},
 	},
-	// The switch rewrites the packets of one client. The other one keeps its connections.
+	// The switch rewrites the packets of one client, so the address stays. A move by hand costs only this client its connections.
 	900003: {
 		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, Forwards: true, Services: []Service{
 			{Name: "tcp", TCPOnly: true, IPv4: true, Owner: "n1"},
@@ -57,6 +57,7 @@ var recorded = map[uint64]History{
 		Start: State{Container: true, Pods: []string{"n1", "n2"}},
 		Events: []Event{
 			{Kind: MovePod, Nodes: []string{"n1"}, To: "n3", For: 3 * time.Second},
+			{Kind: Move, To: "n2"},
 		},
 	},
 	// With BGP, nodes shut down in both orders.
