@@ -21,10 +21,6 @@ const (
 	// pods. The address has no clients yet, and might stay with that node only because the first one was busy.
 	newPatience = 3 * time.Second
 
-	// unevenTime is how long an owner must have more than its share before another node takes an address from it. A node that has just
-	// returned may fail again.
-	unevenTime = 5 * time.Second
-
 	// The first and the longest time for which this node accepts the claim of the other side in a dispute.
 	disputeFirst = time.Second
 	disputeMost  = 64 * time.Second
@@ -52,8 +48,6 @@ func (p *Planner) opens(a *address) time.Time {
 		return latest(at, v.since.Add(cluster.CommonFault))
 	case election.LinkSilent, election.NoInterface:
 		return latest(at, p.cluster.Linked.At.Add(commonSilence))
-	case election.Rebalanced:
-		return latest(at, v.since.Add(unevenTime))
 	case election.NotSelected:
 		if _, known := p.cluster.Nodes[a.claim.Node]; !known { // the Node may be read after its member has joined
 			return latest(at, p.cluster.Arrived.At.Add(cluster.Gathering))

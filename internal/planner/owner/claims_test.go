@@ -179,47 +179,6 @@ func TestServicePathFaultMovesAddressesOnlyIfAnotherNodeHasNone(t *testing.T) {
 	}
 }
 
-// A node that returns gets a share of the addresses, if that breaks no connection, and no address moves twice.
-func TestOwnersAreRebalancedWhereAllNodesServe(t *testing.T) {
-	for _, distribution := range []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes} {
-		s, n1, n2, n3 := threeNodes(t)
-		for _, m := range []*network.Member{&n1, &n2, &n3} {
-			m.Health.Steers = true
-		}
-		s.config(mustConfig(t, []*v1beta1.IPAddressPool{pool("lan", "192.0.2.0/24")}, advertisement("all", v1beta1.L2AdvertisementSpec{Distribution: distribution})))
-		s.members(n1, n2)
-		for i := range 12 {
-			s.service(fmt.Sprint("s", i), anywhere(fmt.Sprint("192.0.2.", 100+i)))
-		}
-		s.agree(t)
-		s.members(n1, n2, n3)
-		s.agree(t)
-		s.now = s.now.Add(unevenTime - 10*time.Millisecond)
-		s.agree(t)
-		if got := s.owners(t); got["n3"] > 0 {
-			t.Errorf("%s: n3 has just returned, and they have %v", distribution, got)
-		}
-		s.now = s.now.Add(20 * time.Millisecond)
-		changes := s.agree(t)["n3"]
-		want := 0
-		if distribution == v1beta1.DistributionAllNodes {
-			want = 2
-		}
-		if got := s.owners(t); got["n3"] != want || got["n1"]+got["n2"] != 12-want {
-			t.Errorf("%s: n3 is there again, and they have %v", distribution, got)
-		}
-		for _, c := range changes {
-			if c.Taken != election.Rebalanced {
-				t.Errorf("%s: n3 has taken %s: %q", distribution, c.New.Addr, c.Taken)
-			}
-		}
-		s.now = s.now.Add(time.Hour)
-		if changes := s.agree(t); len(changes["n1"])+len(changes["n2"])+len(changes["n3"]) > 0 {
-			t.Errorf("%s: later there are changes: %v", distribution, changes)
-		}
-	}
-}
-
 // n1 sees no endpoint on n2, which claims the address again: one of the two has old information.
 func TestNodesWithDifferentInformationDoNotClaimInTurn(t *testing.T) {
 	s, _, _, _ := threeNodes(t)

@@ -136,7 +136,7 @@ func (p *Planner) updateVacancy(a *address, now time.Time) {
 	why := a.result.Why
 	switch {
 	case a.result.Open():
-	case p.spread.Heir(a.addr) != "" && a.placement.mayBeRebalanced():
+	case p.spread.Heir(a.addr) != "" && a.placement.reporter != "":
 		why = election.Rebalanced
 	default:
 		a.vacant = nil

@@ -19,6 +19,10 @@ const (
 	// unreadyTime is how long an owner waits for a pod of its own that is not ready. The readiness of a pod can change each second.
 	unreadyTime = time.Minute
 
+	// unevenTime is how long an owner must have more than its share before it reports an address. A node that has just returned may
+	// fail again.
+	unevenTime = 5 * time.Second
+
 	// spreadTime is how long after a pod was added or removed its address can move for an even spread. Otherwise, the first pod that
 	// is ready would keep the addresses of all its Services.
 	spreadTime = 2 * time.Minute
@@ -96,15 +100,12 @@ func (pl *placement) readPods(s *cluster.State, addr netip.Addr, now time.Time) 
 
 // spreads reports whether the address leaves an owner that has more than its share.
 func (pl *placement) spreads(now time.Time) bool {
+	if pl.allNodes && len(pl.nodes) == 0 { // any owner is as good as another
+		return true
+	}
 	podsChanged := len(pl.nodes) > 0 && now.Before(pl.changed.Add(spreadTime))
 	return pl.loose && (pl.allNodes || pl.siblings != "" || podsChanged)
 }
-
-// needsReport reports whether an heir waits for the report of an owner that has more than its share.
-func (pl *placement) needsReport() bool { return !pl.allNodes || len(pl.nodes) > 0 }
-
-// mayBeRebalanced reports whether an heir may take the address from such an owner now.
-func (pl *placement) mayBeRebalanced() bool { return !pl.needsReport() || pl.reporter != "" }
 
 // holdOf returns what keeps a misplaced address on this node.
 func (m *misplacements) holdOf(a *address, now time.Time) hold {
@@ -119,7 +120,7 @@ func (m *misplacements) holdOf(a *address, now time.Time) hold {
 		return hold{reason: v1beta1.StaysPacketsRewritten}
 	case slices.ContainsFunc(heirs, isApart):
 		return hold{reason: v1beta1.StaysNoSharedSubnet}
-	case !pl.loose:
+	case !pl.loose && pl.why != election.Rebalanced:
 		return hold{reason: v1beta1.StaysPinned}
 	case slices.ContainsFunc(heirs, isReplaced):
 		return hold{reason: v1beta1.StaysPodReplaced}
@@ -152,7 +153,7 @@ func (p *Planner) readReport(a *address, now time.Time) {
 		r.Movable = false
 	case pl.reporter != "" && r.Misplaced != election.Fit:
 		r.Why, r.Movable = r.Misplaced, false
-	case !pl.mayBeRebalanced(): // the owner finds out which of its addresses are too many
+	case pl.reporter == "": // the owner finds out which of its addresses are too many
 		r.Movable = r.Movable && claimant == p.self && pl.spreads(now)
 	}
 }
@@ -181,7 +182,7 @@ func (p *Planner) whyMisplaced(a *address, now time.Time) election.Reason {
 	if a.decision.Owner != p.self || len(a.result.Heirs) == 0 {
 		return election.Fit
 	}
-	if pl.needsReport() && a.result.Movable && p.spread.Heir(a.addr) != "" && pl.spreads(now) {
+	if a.result.Movable && p.spread.Heir(a.addr) != "" && pl.spreads(now) {
 		return election.Rebalanced
 	}
 	return a.result.Misplaced

@@ -338,6 +338,36 @@ func TestOwnersAreSpreadOverNodesWithNewPods(t *testing.T) {
 	}
 }
 
+// A node that returns gets a share of the addresses, if that breaks no connection, and no address moves twice.
+func TestOwnersAreRebalancedWhereAllNodesServe(t *testing.T) {
+	for story, c := range map[string]struct {
+		distribution string
+		forwarded    bool
+		moves        []string
+	}{
+		"the owner serves":    {distribution: "EntryNode"},
+		"all nodes serve":     {distribution: "AllNodes", moves: []string{"n3 Rebalanced", "n3 Rebalanced"}},
+		"a port is forwarded": {distribution: "AllNodes", forwarded: true},
+	} {
+		f := newFollowing(t)
+		f.advertise("{distribution: " + c.distribution + "}")
+		all := f.ring
+		f.ring, f.forwarded = all[:2], c.forwarded
+		f.pass(0)
+		for i := range 12 {
+			f.service(fmt.Sprint("s", i), anywhere(fmt.Sprint("192.0.2.", 100+i)))
+		}
+		f.pass(time.Minute)
+		f.ring = all
+		f.pass(unevenTime - time.Second)
+		f.expect(story + ", and n3 has just returned")
+		f.pass(time.Second)
+		f.expect(story, c.moves...)
+		f.pass(time.Hour)
+		f.expect(story + ", later")
+	}
+}
+
 func TestAddressesOfOneServiceSeparateAgain(t *testing.T) {
 	for _, lost := range []int{0, 1} {
 		for policy, pods := range map[corev1.ServiceExternalTrafficPolicy]string{"Local": "a@n1 b@n2", "Cluster": "a@n1"} {

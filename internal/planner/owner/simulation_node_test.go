@@ -11,6 +11,7 @@ import (
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // The times of the parts around the planners, as measured or configured (internal/gossip, internal/layer2).
@@ -416,6 +417,19 @@ func (n *simNode) plan() {
 	})
 }
 
+// reportMisplaced publishes the addresses that should leave the node. All of them pass their test in the next plan.
+func (n *simNode) reportMisplaced() {
+	misplaced := n.planner.Misplaced()
+	changed := !slices.Equal(n.says.Misplaced, misplaced)
+	if changed {
+		n.says.Misplaced = misplaced
+		n.tells()
+	}
+	if changed || len(n.planner.WantsPreflight()) > len(misplaced) {
+		n.plan()
+	}
+}
+
 func (n *simNode) act() {
 	if !n.offers {
 		return
@@ -429,7 +443,9 @@ func (n *simNode) act() {
 	n.planner.SetAnswers(n.driver.answers())
 	n.planner.SetSuspected(n.suspected())
 	n.planner.SetSilent(n.driver.silentSuspects())
+	n.planner.SetTraffic(steering.Status{Preflight: n.planner.preflightThat(true)})
 	p := n.planner.Plan(n.w.clock())
+	n.reportMisplaced()
 	n.driver.setMinority(!n.planner.SeesMajority())
 	for _, c := range p.Changes {
 		n.w.checkMove(n, c)
