@@ -51,6 +51,8 @@ func (e *explainer) breakingConnections(addr netip.Addr) {
 	for _, sp := range e.Speakers {
 		switch f := sp.Status.Features; {
 		case f == nil || !e.owns(sp.Name, addr):
+		case f.Steering.Reason == v1beta1.ReasonPacketsRewritten && f.Steering.State == v1beta1.FeatureActive:
+			step.add("can break when they move: " + f.Steering.Message)
 		case f.Steering.State == v1beta1.FeatureActive && f.Steering.Reason != "":
 			step.add(fmt.Sprintf("can break when they move to node %s: %s", sp.Name, f.Steering.Message))
 		case f.Steering.State == v1beta1.FeatureUnavailable:

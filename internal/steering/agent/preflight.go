@@ -80,7 +80,7 @@ func (s *server) concludePreflight(tested, rewritten []netip.Addr) {
 	}
 	s.keepResults(results)
 	if s.preflight.HasFailures() && !before.HasFailures() {
-		level.Warn(s.logger).Log("msg", "addresses stay on this node, because a move would break connections", "err", steering.Rewritten(s.table.Self))
+		level.Warn(s.logger).Log("msg", "addresses stay: a move would break connections", "err", steering.Rewritten(s.table.Self))
 	}
 	if !maps.Equal(before, s.preflight) {
 		s.notifySpeakers()
