@@ -12,7 +12,9 @@ import (
 
 // Ports of the application, over IPv4 and IPv6.
 const (
-	HTTPPort   = 8080 // GET / answers an Answer; CONNECT opens a connection from the pod; /get?url= sends a request to another server; the pod does not end during /linger; /stream, /download, /ws, /healthz, /readyz, /ready
+	// At HTTPPort, GET / answers an Answer, and CONNECT opens a connection from the pod. /get?url= sends a request to another
+	// server, and the pod does not end during /linger. The other paths are /stream, /download, /ws, /healthz, /readyz and /ready.
+	HTTPPort   = 8080
 	EchoPort   = 7000 // TCP: an Answer's line, then echo; UDP: an Answer's line and the payload
 	StreamPort = 7001 // TCP: an Answer's line, then a counter line, by default every 20 ms
 	GRPCPort   = 9000 // grpc.health.v1.Health

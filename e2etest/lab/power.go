@@ -68,20 +68,28 @@ func (s *supervisor) setPaused(ctx context.Context, node string, paused bool) er
 	if err := s.checkRunning(node); err != nil {
 		return err
 	}
-	ns, err := s.inHost(node)
+	ns, pids, err := s.allContainers(ctx, node)
 	if err != nil {
 		return err
 	}
 	defer namespace.Close(ns)
-	pids, err := s.containerProcesses(ctx, ns, ".+")
-	if err != nil {
-		return fmt.Errorf("node %s: %w", node, err)
-	}
 	kubelet := s.daemon(onNode(node, procKubelet))
 	if paused {
 		return errors.Join(kubelet.freeze(true), signalProcesses(ctx, ns, "STOP", pids), s.net.block(ctx, node))
 	}
 	return errors.Join(s.net.heal(ctx, node), signalProcesses(ctx, ns, "CONT", pids), kubelet.freeze(false))
+}
+
+// allContainers returns the namespaces of a node, which the caller closes, and the processes of its containers.
+func (s *supervisor) allContainers(ctx context.Context, node string) (ns []namespace.Handle, pids []string, err error) {
+	if ns, err = s.inHost(node); err != nil {
+		return nil, nil, err
+	}
+	if pids, err = s.containerProcesses(ctx, ns, ".+"); err != nil {
+		namespace.Close(ns)
+		return nil, nil, fmt.Errorf("node %s: %w", node, err)
+	}
+	return ns, pids, nil
 }
 
 // checkRunning returns an error unless the host is a node that is switched on.
@@ -99,15 +107,11 @@ func (s *supervisor) checkRunning(name string) error {
 
 // terminateContainers sends SIGTERM to all containers of a node, and waits for their end for at most shutdownGrace.
 func (s *supervisor) terminateContainers(ctx context.Context, node string) error {
-	ns, err := s.inHost(node)
+	ns, pids, err := s.allContainers(ctx, node)
 	if err != nil {
 		return err
 	}
 	defer namespace.Close(ns)
-	pids, err := s.containerProcesses(ctx, ns, ".+")
-	if err != nil {
-		return fmt.Errorf("node %s: %w", node, err)
-	}
 	for _, signal := range []string{"TERM", "CONT"} { // CONT is for frozen processes
 		if err := signalProcesses(ctx, ns, signal, pids); err != nil {
 			return fmt.Errorf("node %s: %w", node, err)

@@ -78,7 +78,7 @@ func impossible(c Cluster, s Step) string {
 		return "there is no such container"
 	case !s.Ends && slices.ContainsFunc(append([]string{s.To}, s.Nodes...), s.Before.Off):
 		return "the node is off"
-	case s.Before.Frozen(APIServer) && (s.is(Move, Drain, MovePod, RollingUpdate, Rollout, Cordon, Shutdown, NetworkFirst, Halt) || s.Kind == PowerFailure && s.Ends):
+	case s.Before.Frozen(APIServer) && needsAPIServer(s.Event):
 		return "it needs the API server"
 	case s.Kind == Move && (c.BGP || !slices.Contains(s.Before.Pods, s.To)):
 		return "the addresses cannot move there"
@@ -97,4 +97,9 @@ func TestHistoryWithoutContainerNeverHasIt(t *testing.T) {
 			t.Fatalf("it has the container:\n%v", h)
 		}
 	}
+}
+
+func needsAPIServer(e Event) bool {
+	boots := e.Kind == PowerFailure && e.Ends
+	return boots || e.is(Move, Drain, MovePod, RollingUpdate, Rollout, Cordon, Shutdown, NetworkFirst, Halt)
 }
