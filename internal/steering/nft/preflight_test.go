@@ -11,7 +11,6 @@ import (
 
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/internal/steering"
-	"heraldlb.io/herald/internal/steering/conntrack"
 	"heraldlb.io/herald/internal/steering/preflight"
 )
 
@@ -55,18 +54,16 @@ func (c *cluster) expectRewritten(story string, want ...netip.Addr) {
 	}
 }
 
-// expectNoTraces checks that test packets have reached no pod, and count as no evidence against a client.
-func (c *cluster) expectNoTraces(connections int) {
+// expectNoTraces checks that no pod has answered a test packet, and that none counts as evidence against a client.
+func (c *cluster) expectNoTraces() {
 	c.Helper()
-	for _, node := range c.nodes {
-		c.in(node, func() error {
-			evidence, err := exec.Command("nft", "list ruleset").Output()
-			if err != nil || strings.Contains(string(evidence), "timeout 1h expires") {
-				c.Errorf("%s blames clients: %s (%v)", node, evidence, err)
-			}
-			load, err := conntrack.Load(c.table(node))
-			if want := map[string]int{"n1": connections}[node]; load.Connections != want {
-				c.Errorf("%s has %d connections, want %d", node, load.Connections, want)
+	for _, host := range append([]string{lab.Switch}, c.nodes...) {
+		c.in(host, func() error {
+			listing, err := exec.Command("nft", "list ruleset").Output()
+			if text := string(listing); strings.Contains(text, "timeout 1h expires") {
+				c.Errorf("%s blames clients: %s", host, text)
+			} else if host == lab.Switch && !strings.Contains(text, "counter packets 0 ") {
+				c.Errorf("clients have got resets: %s", text)
 			}
 			return err
 		})
@@ -82,7 +79,11 @@ func TestPreflightFindsAForwardedConnectionAndHarmsNone(t *testing.T) {
 			c.forwardsPort()
 			c.expectRewritten("there is no connection")
 			direct := c.connect(20)
+			c.nft(lab.Switch, "table bridge resets { chain seen { type filter hook prerouting priority -300; tcp flags rst counter; }; }")
 			c.expectRewritten("the switch only tracks the connections")
+			c.in("n3", func() error { return c.drivers["n3"].Apply(c.table("n3").Withhold()) })
+			c.expectRewritten("a neighbor does not steer")
+			c.steers()
 
 			all := append(direct, c.connectForwarded(forwarded))
 			c.alive("before the test", all)
@@ -90,7 +91,7 @@ func TestPreflightFindsAForwardedConnectionAndHarmsNone(t *testing.T) {
 			c.nft(lab.Switch, "table inet firewall { chain through { type filter hook forward priority 0; ct state invalid drop; }; }")
 			c.expectRewritten("its firewall drops the other test packets", forwarded)
 			c.alive("after the tests", all)
-			c.expectNoTraces(len(all))
+			c.expectNoTraces()
 
 			c.owned("n2")
 			c.alive("after a move", direct)

@@ -8,6 +8,7 @@ import (
 
 	"heraldlb.io/herald/internal/sockets"
 	"heraldlb.io/herald/internal/steering/conntrack"
+	"heraldlb.io/herald/internal/steering/rules"
 )
 
 const (
@@ -145,9 +146,10 @@ func (e *exchange) hear(s sockets.Segment, leaves bool) {
 	}
 }
 
-// isOrdinary reports whether a segment belongs to an established connection, and neither opens nor resets one.
+// isOrdinary reports whether a segment belongs to an established connection, and neither opens nor resets one. The test packet
+// of a connection has made-up numbers.
 func isOrdinary(s sockets.Segment) bool {
-	return s.Flags&(sockets.SYN|sockets.RST|sockets.ACK) == sockets.ACK
+	return s.Flags&(sockets.SYN|sockets.RST|sockets.ACK) == sockets.ACK && s.Ack != rules.PreflightAck
 }
 
 // reset resets both ends of a connection, with the numbers of one of its segments.

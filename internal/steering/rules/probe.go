@@ -117,7 +117,7 @@ func (s search) addProbes() {
 	s.hook("probes-in", Hook{Type: Filter, At: Prerouting, Priority: beforeOthers}, func() []Rule {
 		return []Rule{
 			isProbe.Then(Goto(s.chain("probe-arrives", s.probeArrives))),
-			s.isPreflight(unsureTTL).Then(Drop).Because("a test before a move has come back"),
+			s.isPreflight().Then(Goto(s.chain("preflight", s.preflight))).Because("a test before a move"),
 		}
 	})
 }

@@ -157,7 +157,7 @@ func (r returnPath) learn(w Way) []Rule {
 		searching = append(searching, r.ttlBetween(earlierCopyTTL, earlierSearchTTL))
 	}
 	rules := []Rule{NewRule(NotIn(RawSourceMAC, r.alive()), Remember{Change: Add, Set: r.alive(), Key: RawSourceMAC, Timeout: aliveTime})}
-	rules = append(rules, r.isPreflight(askTTL).Then(Accept).Because("a test before a move, and no request"))
+	rules = append(rules, r.isPreflight().Then(Accept).Because("a test before a move, and no request"))
 	rules = append(rules, r.learnSegmentSize(w)...)
 	for _, inSearch := range searching {
 		// This node may have received the packet from a client before. If other nodes then replaced the hop, answers would go in a circle.

@@ -18,8 +18,14 @@ import (
 const PreflightAck = 0x68657261
 
 // isPreflight matches these packets. The comparison of the TTL comes first, because it excludes nearly all others.
-func (v version) isPreflight(lastTTL uint8) Rule {
-	return NewRule(v.ttlBetween(backTTL, lastTTL), Is(TCPAck, Uint32(PreflightAck)))
+func (v version) isPreflight() Rule {
+	return NewRule(v.ttlBetween(backTTL, askTTL), Is(TCPAck, Uint32(PreflightAck)))
+}
+
+// preflight returns the rules for such a packet. They also apply on a node that does not steer. Its pod would answer with a reset,
+// which a careless firewall could take for the end of the real connection.
+func (s search) preflight() []Rule {
+	return []Rule{s.question(), NewRule(Drop).Because("it is back at the node that has sent it")}
 }
 
 // Changed is the set of these connections, in the table of each IP version. Its keys begin with the client's address.
