@@ -104,7 +104,8 @@ func TestAddressStaysWhileALivingPodHasUDPFlows(t *testing.T) {
 
 func TestOwnerReportsWhatTheTestOfItsConnectionsShows(t *testing.T) {
 	p := newPodLoop(t, 1)
-	p.pods("b@n2")
+	p.shop.Spec.Ports = []corev1.ServicePort{{Port: 80}}
+	p.pods("a@n1!", "b@n2")
 	if !slices.Equal(p.container.leaving, []netip.Addr{shopAddress}) || len(p.health.Misplaced) > 0 {
 		t.Errorf("at first, the container tests %v, and misplaced are %v", p.container.leaving, p.health.Misplaced)
 	}

@@ -132,7 +132,7 @@ func (m *misplacements) holdOf(a *address, now time.Time) hold {
 		return hold{reason: v1beta1.StaysMovedOften, until: pl.moves[0].Add(movesTime)}
 	}
 	h := m.suffering(a, now)
-	if h.reason == "" {
+	if h.reason == "" && !pl.hasOnlyNewPods(now) { // clients wait for such pods, and would connect through this node during a test
 		h.reason, h.tests = m.preflightReason(a.addr), true
 	}
 	return h

@@ -46,6 +46,12 @@ func (pl *placement) readServed(listed []cluster.Listed, now time.Time) (oneLeft
 	})
 }
 
+// hasOnlyNewPods reports whether all pods that have served are new. Then no client has had time to depend on the owner.
+func (pl *placement) hasOnlyNewPods(now time.Time) bool {
+	isOld := func(pod servedPod) bool { return !now.Before(pod.newUntil) }
+	return len(pl.served) > 0 && !slices.ContainsFunc(pl.served, isOld)
+}
+
 func find(sorted []servedPod, addr netip.Addr) (servedPod, bool) {
 	at, found := slices.BinarySearchFunc(sorted, addr, func(p servedPod, addr netip.Addr) int { return p.Addr.Compare(addr) })
 	if !found {

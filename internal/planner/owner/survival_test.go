@@ -121,6 +121,7 @@ func TestAddressMovesByChoiceOnlyAfterItsConnectionsHavePassedATest(t *testing.T
 	f := newFollowing(t)
 	f.pods("a@n1", "b@n2")
 	f.move("n1")
+	f.pass(time.Minute)
 	f.moves = nil
 	owner := f.planners["n1"]
 	if wanted := owner.WantsPreflight(); len(wanted) > 0 {
@@ -136,4 +137,15 @@ func TestAddressMovesByChoiceOnlyAfterItsConnectionsHavePassedATest(t *testing.T
 	f.forwarded = false
 	f.pass(0)
 	f.expect("that connection has ended", "n2 PodElsewhere")
+}
+
+func TestAddressFollowsAnEvictedPodWithoutATest(t *testing.T) {
+	f := newFollowing(t)
+	f.pods("a@n1")
+	f.pass(time.Minute)
+	f.pods("b@n2?")
+	f.service("shop", clustertest.WithPods(f.services[0], "b@n2"))
+	if f.agree(f); len(f.planners["n1"].Misplaced()) == 0 {
+		t.Error("the owner waits, although all its connections have ended with their pod")
+	}
 }
