@@ -13,6 +13,7 @@ type Pods struct {
 	Identity                uint64
 
 	SameNode, Affinity bool // of any Service
+	PolicyLocal        bool // a Service has externalTrafficPolicy Local
 	NotTCP             bool // a Service has a port of another protocol
 }
 
@@ -34,6 +35,7 @@ func (s *State) PodsOf(addr netip.Addr) (p Pods) {
 		p.Identity += b.Identity
 		p.SameNode = p.SameNode || svc.SameNode
 		p.Affinity = p.Affinity || svc.Affinity
+		p.PolicyLocal = p.PolicyLocal || svc.local
 		p.NotTCP = p.NotTCP || svc.notTCP
 	}
 	return p

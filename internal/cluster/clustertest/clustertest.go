@@ -34,10 +34,11 @@ func Local(node string, addrs ...string) cluster.Service {
 }
 
 // WithPods is a Service with pods such as "a@n1", which is ready on node n1. "a@n1?" is not ready, and "a@n1!" terminates.
+// "a@n1?!" terminates, and no longer serves.
 func WithPods(svc *corev1.Service, pods ...string) cluster.Service {
 	slice := plannertest.Slice(svc.Name, svc.Name)
 	for _, pod := range pods {
-		unready, terminating := strings.HasSuffix(pod, "?"), strings.HasSuffix(pod, "!")
+		unready, terminating := strings.Contains(pod, "?"), strings.HasSuffix(pod, "!")
 		name, node, _ := strings.Cut(strings.TrimRight(pod, "?!"), "@")
 		e := plannertest.Endpoint(node, new(!unready && !terminating), new(!unready))
 		e.Conditions.Terminating, e.Addresses = &terminating, []string{PodAddress(name).String()}

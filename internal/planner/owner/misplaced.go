@@ -32,7 +32,7 @@ const (
 	movesTime = 5 * time.Minute
 )
 
-// misplacements are the addresses that this node owns and should not keep, and what holds them back.
+// misplacements are the addresses that this node owns and should not keep, now or soon, and what holds them back.
 type misplacements struct {
 	state     *cluster.State
 	misplaced map[netip.Addr]*address
@@ -49,6 +49,7 @@ type placement struct {
 	known    bool // pods was set
 	pods     cluster.Pods
 	served   []servedPod // sorted by address
+	follows  bool        // see cluster.State.FollowsPods
 	survives bool        // see cluster.State.SurvivesMoves
 	nodes    []string    // see cluster.State.BetterOwners
 	siblings string      // see cluster.State.Siblings
@@ -72,14 +73,11 @@ type hold struct {
 	reason string    // see v1beta1.Announcement.Stays; empty if the address may move
 	until  time.Time // when to decide again although nothing happens; zero for never
 	counts bool      // the decision depends on the flows through this node
-	tests  bool      // it depends on the preflight test, and on nothing else
+	tests  bool      // likewise, on the preflight test
 }
 
-// Users do not see these reasons.
-const (
-	unevenBriefly = "UnevenBriefly" // the owner has not had more than its share for unevenTime
-	untested      = "Untested"      // the preflight test has no result
-)
+// notYet holds an address that is about to move. Users do not see this reason.
+const notYet = "NotYet"
 
 // readPods reads the pods behind an address from the State.
 func (pl *placement) readPods(s *cluster.State, addr netip.Addr, now time.Time) {
@@ -94,7 +92,7 @@ func (pl *placement) readPods(s *cluster.State, addr netip.Addr, now time.Time) 
 		}
 	}
 	pl.known, pl.pods, pl.nodes = true, pods, s.BetterOwners(addr)
-	pl.allNodes, pl.survives = s.AllNodes(addr), s.SurvivesMoves(addr)
+	pl.allNodes, pl.follows, pl.survives = s.AllNodes(addr), s.FollowsPods(addr), s.SurvivesMoves(addr)
 	pl.siblings, _ = s.Siblings(addr)
 }
 
@@ -125,14 +123,14 @@ func (m *misplacements) holdOf(a *address, now time.Time) hold {
 	case slices.ContainsFunc(heirs, isReplaced):
 		return hold{reason: v1beta1.StaysPodReplaced}
 	case pl.why == election.Rebalanced && now.Sub(pl.since) < unevenTime:
-		return hold{reason: unevenBriefly, until: pl.since.Add(unevenTime)}
+		return hold{reason: notYet, until: pl.since.Add(unevenTime)}
 	case awaitsOwnPod && now.Sub(pl.since) < unreadyTime:
 		return hold{reason: v1beta1.StaysPodNotReady, until: pl.since.Add(unreadyTime)}
 	case len(pl.moves) == mostMoves && now.Sub(pl.moves[0]) < movesTime:
 		return hold{reason: v1beta1.StaysMovedOften, until: pl.moves[0].Add(movesTime)}
 	}
 	h := m.suffering(a, now)
-	if h.reason == "" && !pl.hasOnlyNewPods(now) { // clients wait for such pods, and would connect through this node during a test
+	if h.reason == "" && !pl.hasOnlyNewPods(now) {
 		h.reason, h.tests = m.preflightReason(a.addr), true
 	}
 	return h
@@ -164,12 +162,17 @@ func (p *Planner) updateMisplaced(a *address, now time.Time) {
 	if why := p.whyMisplaced(a, now); why != pl.why {
 		pl.why, pl.since = why, now
 	}
-	if pl.why == election.Fit {
+	var h hold
+	switch {
+	case pl.why != election.Fit:
+		h = p.holdOf(a, now)
+	case a.claim.Node == p.self && pl.awaitsSuccessor(): // it gathers the evidence in advance
+		h = hold{reason: notYet, counts: !pl.survives && pl.pods.NotTCP, tests: true}
+	default:
 		pl.hold = hold{}
 		delete(p.misplaced, a.addr)
 		return
 	}
-	h := p.holdOf(a, now)
 	if h.counts && !pl.counts {
 		p.flows.known, p.flows.outdated = false, true
 	}
@@ -230,7 +233,7 @@ func (m *misplacements) addressesWith(matches func(hold) bool) (out []netip.Addr
 
 // WhyKept returns why this node keeps an address although another one would be better; see v1beta1.Announcement.Stays.
 func (m *misplacements) WhyKept(addr netip.Addr) string {
-	if a := m.misplaced[addr]; a != nil && a.placement.reason != unevenBriefly && a.placement.reason != untested {
+	if a := m.misplaced[addr]; a != nil && a.placement.reason != notYet {
 		return a.placement.reason
 	}
 	return ""

@@ -14,6 +14,9 @@ import (
 
 // This file decides whether the traffic of an address would survive a move. If steering does not keep all of it, there must be
 // nothing to lose: the pods are new, or the owner's kernel has no flow to them. What steering keeps must pass a test.
+//
+// When a pod replaces the only one, its clients are waiting. Those that connect before the move would depend on the old owner. So the
+// owner counts and tests while the old pod terminates, and not at all if it is gone.
 
 // newPodTime is how long a pod that has begun to serve counts as new. Kubernetes deletes its predecessor meanwhile.
 const newPodTime = 2 * time.Second
@@ -37,8 +40,12 @@ func (pl *placement) readServed(listed []cluster.Listed, now time.Time) (oneLeft
 			pl.served = append(pl.served, pod)
 		}
 	}
-	if !slices.Equal(before, pl.served) {
-		pl.counts = false // flows may have gone to other pods since the last count
+	hasChanged := func(old servedPod) bool {
+		pod, _ := find(pl.served, old.Addr)
+		return pod != old
+	}
+	if slices.ContainsFunc(before, hasChanged) && !allTerminate(before) {
+		pl.counts = false // flows may have gone to the other pods since the last count
 	}
 	return slices.ContainsFunc(before, func(old servedPod) bool {
 		pod, stays := find(pl.served, old.Addr)
@@ -50,6 +57,15 @@ func (pl *placement) readServed(listed []cluster.Listed, now time.Time) (oneLeft
 func (pl *placement) hasOnlyNewPods(now time.Time) bool {
 	isOld := func(pod servedPod) bool { return !now.Before(pod.newUntil) }
 	return len(pl.served) > 0 && !slices.ContainsFunc(pl.served, isOld)
+}
+
+// awaitsSuccessor reports whether all pods that have served are terminating, and the address will follow the next one.
+func (pl *placement) awaitsSuccessor() bool {
+	return pl.follows && !pl.pods.PolicyLocal && len(pl.served) > 0 && allTerminate(pl.served)
+}
+
+func allTerminate(pods []servedPod) bool {
+	return !slices.ContainsFunc(pods, func(pod servedPod) bool { return !pod.Deleted })
 }
 
 func find(sorted []servedPod, addr netip.Addr) (servedPod, bool) {
@@ -118,7 +134,7 @@ func (m *misplacements) suffering(a *address, now time.Time) (h hold) {
 	return h
 }
 
-// WantsPreflight returns the addresses whose move depends only on the preflight test of their TCP connections; sorted.
+// WantsPreflight returns the addresses whose move depends on the preflight test of their TCP connections; sorted.
 func (m *misplacements) WantsPreflight() []netip.Addr {
 	return m.addressesWith(func(h hold) bool { return h.tests })
 }
@@ -127,7 +143,7 @@ func (m *misplacements) WantsPreflight() []netip.Addr {
 func (m *misplacements) preflightReason(addr netip.Addr) string {
 	switch passed, isTested := m.preflight[addr]; {
 	case !isTested:
-		return untested
+		return notYet
 	case !passed:
 		return v1beta1.StaysPacketsRewritten
 	}

@@ -139,13 +139,32 @@ func TestAddressMovesByChoiceOnlyAfterItsConnectionsHavePassedATest(t *testing.T
 	f.expect("that connection has ended", "n2 PodElsewhere")
 }
 
-func TestAddressFollowsAnEvictedPodWithoutATest(t *testing.T) {
+func TestOwnerReportsAnAddressAsSoonAsItsEvictedPodHasASuccessor(t *testing.T) {
+	for story, c := range map[string]struct{ before, after string }{
+		"the old pod is gone":                  {"b@n2?", "b@n2"},
+		"it still serves":                      {"a@n1! b@n2?", "a@n1! b@n2"},
+		"it has ended, and is still listed":    {"a@n1?!", "a@n1?! b@n2"},
+		"it ends as the new one becomes ready": {"a@n1!", "a@n1?! b@n2"},
+	} {
+		f := newFollowing(t)
+		f.services[0].Spec.Ports = []corev1.ServicePort{{Port: 80}, {Port: 80, Protocol: "UDP"}}
+		f.pods("a@n1")
+		f.pass(time.Minute)
+		f.pods(strings.Fields(c.before)...)
+		f.stays(story+", and the new one starts", "")
+		f.service("shop", clustertest.WithPods(f.services[0], strings.Fields(c.after)...))
+		if f.agree(f); len(f.planners["n1"].Misplaced()) == 0 {
+			t.Errorf("%s: the owner waits for a count or a test", story)
+		}
+	}
+}
+
+func TestAddressStaysForAForwardedConnectionToATerminatingPod(t *testing.T) {
 	f := newFollowing(t)
 	f.pods("a@n1")
 	f.pass(time.Minute)
-	f.pods("b@n2?")
-	f.service("shop", clustertest.WithPods(f.services[0], "b@n2"))
-	if f.agree(f); len(f.planners["n1"].Misplaced()) == 0 {
-		t.Error("the owner waits, although all its connections have ended with their pod")
-	}
+	f.forwarded = true
+	f.pods("a@n1!", "b@n2?")
+	f.pods("a@n1!", "b@n2")
+	f.stays("the old pod finishes its requests", v1beta1.StaysPacketsRewritten)
 }

@@ -29,7 +29,9 @@ func (s *server) setLeaving(addrs []netip.Addr) {
 	}
 	s.leaving = addrs
 	s.keepResults(s.preflight)
-	idle.Notify(s.untested)
+	if len(s.preflight) < len(addrs) {
+		idle.Notify(s.untested)
+	}
 }
 
 // keepResults sets the results of the addresses that are leaving. One that wants to leave later needs a new test.
@@ -42,7 +44,7 @@ func (s *server) keepResults(results steering.Preflight) {
 	}
 }
 
-// testLeaving tests each address at once. It repeats the test of one that has failed, because connections end and networks are repaired.
+// testLeaving tests a further address at once. It repeats the tests, because connections come and go.
 func (s *server) testLeaving(ctx context.Context) {
 	var again <-chan time.Time
 	for {
@@ -53,7 +55,7 @@ func (s *server) testLeaving(ctx context.Context) {
 		case <-again:
 		}
 		s.mu.Lock()
-		table, due := s.table, slices.DeleteFunc(slices.Clone(s.leaving), func(addr netip.Addr) bool { return s.preflight[addr] })
+		table, due := s.table, s.leaving
 		s.mu.Unlock()
 		if len(due) == 0 {
 			continue
@@ -74,7 +76,6 @@ func (s *server) concludePreflight(tested, rewritten []netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, results := s.preflight, steering.Preflight{}
-	maps.Copy(results, before)
 	for _, addr := range tested {
 		results[addr] = !slices.Contains(rewritten, addr)
 	}

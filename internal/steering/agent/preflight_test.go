@@ -27,11 +27,12 @@ func TestAddressIsTestedEachTimeThatItWouldLeave(t *testing.T) {
 		expect("two would", 0, steering.Preflight{direct: true, forwarded: false})
 
 		k.change(func() { k.rewritten = []netip.Addr{direct} })
-		expect("only the failed test is repeated", time.Minute, steering.Preflight{direct: true, forwarded: true})
+		expect("the tests are repeated", time.Minute, steering.Preflight{direct: false, forwarded: true})
 		p.Preflight(nil)
 		expect("both are to stay", 0, nil)
-		p.Preflight([]netip.Addr{direct})
-		expect("one would leave later", time.Second, steering.Preflight{direct: false})
+		k.change(func() { k.rewritten = []netip.Addr{forwarded} })
+		p.Preflight([]netip.Addr{forwarded})
+		expect("one would leave later", time.Second, steering.Preflight{forwarded: false})
 
 		k.change(func() { k.outcome.Fault = steering.Fault{Reason: "LoopbackBlocked"} })
 		expect("the node no longer steers", time.Minute, nil)
