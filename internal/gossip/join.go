@@ -117,13 +117,13 @@ func (j *joiner) joinAbsent(ctx context.Context) bool {
 		idle.Notify(j.wantChanged)
 	}
 	settled := j.notReady != nil && round >= j.readyRound && !j.linkSettling()
-	awaited, first := j.awaited(), !j.wasReady
+	awaited := j.awaited()
 	j.mu.Unlock()
 	switch {
 	case settled && len(awaited) > 0:
 		j.setReady(fmt.Errorf("gossip: no other member found; waiting briefly for the speakers of %s, whose nodes are up", strings.Join(awaited, ", ")))
 	case settled:
-		if first && !waitBriefly(ctx, j.fetchClaims) {
+		if !waitBriefly(ctx, j.fetchClaims) {
 			return false
 		}
 		j.setReady(nil)
@@ -151,8 +151,8 @@ func waitBriefly(ctx context.Context, contact func()) bool {
 }
 
 // fetchClaims exchanges full states with one member that knows the owners, if there is any. Joining does not ensure that: a
-// member that is starting too passes on who is alive before it has the claims. Without them, this member would take
-// addresses from their owners.
+// member that is starting too passes on who is alive before it has the claims, and after an outage, peers can return by
+// heartbeats alone. Without the claims, this member would answer for the addresses of others.
 func (j *joiner) fetchClaims() {
 	j.mu.Lock()
 	established := j.established()

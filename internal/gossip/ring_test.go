@@ -311,6 +311,24 @@ func TestMemberKnowsTheClaimsWhenItIsReady(t *testing.T) {
 	})
 }
 
+// Peers can return by heartbeats and gossip, without an exchange of states. If the member became ready without their claims, it
+// would answer for the addresses that they have taken over.
+func TestMemberFetchesTheClaimsAfterAnOutage(t *testing.T) {
+	var contacted []string
+	r := New(Config{Node: "n1", contact: func(node, _ string) error {
+		contacted = append(contacted, node)
+		return nil
+	}}, log.NewNopLogger(), prometheus.NewRegistry())
+	r.Want([]Peer{{Node: "n2"}})
+	r.setReady(nil)
+	r.Recheck()
+	reportMeta(r, "n2", meta{Health: Health{Interfaces: eth0}})
+	r.joiner.joinAbsent(t.Context())
+	if err := r.Ready(); err != nil || !slices.Equal(contacted, []string{"n2"}) {
+		t.Errorf("it has exchanged states with %v, and its readiness is %v", contacted, err)
+	}
+}
+
 func TestRecheckContactsAbsentPeersBeforeReady(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
