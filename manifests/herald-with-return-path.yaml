@@ -117,7 +117,7 @@ spec:
                 stays:
                   description: |-
                     stays is why the owner keeps the address although its pods, a cordon or an even spread favor another node: "Flows",
-                    "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet" or "PacketsRewritten".
+                    "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet", "Untested" or "PacketsRewritten".
                   maxLength: 64
                   type: string
               required:

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"os"
 	"time"
 
@@ -141,8 +140,8 @@ func (k *kernel) ProbePaths(t steering.Table, paths []steering.Path) ([]steering
 	return asAdmin(func() ([]steering.Path, error) { return k.driver.ProbePaths(t, paths) })
 }
 
-func (k *kernel) Rewritten(t steering.Table, addrs []netip.Addr) ([]netip.Addr, error) {
-	return asAdmin(func() ([]netip.Addr, error) { return preflight.Rewritten(t, addrs) })
+func (k *kernel) Preflight(t steering.Table, leaving steering.Leaving) (steering.Preflight, error) {
+	return asAdmin(func() (steering.Preflight, error) { return preflight.Test(t, leaving) })
 }
 
 func (k *kernel) ResetOrphans(t steering.Table) (done steering.Resets, again bool, err error) {
@@ -185,12 +184,12 @@ func (k *kernel) Unanswered(t steering.Table) error {
 	return privilege.With(privilege.NetAdmin, func() error { return k.unanswered.Forget(t) })
 }
 
-func (k *kernel) Load(t steering.Table) (steering.Load, error) {
-	load := conntrack.Load
+func (k *kernel) Count(t steering.Table) (int, error) {
+	count := conntrack.Count
 	if t.EndsKept {
-		load = reset.Left
+		count = reset.Left
 	}
-	return asAdmin(func() (steering.Load, error) { return load(t) })
+	return asAdmin(func() (int, error) { return count(t) })
 }
 
 func (k *kernel) Lingering(t steering.Table) (network.AddressFilter, error) {

@@ -205,7 +205,7 @@ type Announcement struct {
 	Message string `json:"message,omitempty"`
 
 	// stays is why the owner keeps the address although its pods, a cordon or an even spread favor another node: "Flows",
-	// "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet" or "PacketsRewritten".
+	// "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet", "Untested" or "PacketsRewritten".
 	//
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
@@ -221,6 +221,7 @@ const (
 	StaysPodNotReady      = "PodNotReady"     // the owner has a pod that may become ready
 	StaysMovedOften       = "MovedOften"      // the address has moved often in the last minutes
 	StaysNoSharedSubnet   = "NoSharedSubnet"  // the other node could not pass packets to the owner
+	StaysUntested         = "Untested"        // the owner's test packets are lost, or cannot be sent
 	StaysPacketsRewritten = ReasonPacketsRewritten
 )
 

@@ -14,7 +14,6 @@ type Pods struct {
 
 	SameNode, Affinity bool // of any Service
 	PolicyLocal        bool // a Service has externalTrafficPolicy Local
-	NotTCP             bool // a Service has a port of another protocol
 }
 
 // SurvivesMoves reports whether steering keeps all traffic to an address when it enters through another node. It finds only TCP
@@ -36,7 +35,6 @@ func (s *State) PodsOf(addr netip.Addr) (p Pods) {
 		p.SameNode = p.SameNode || svc.SameNode
 		p.Affinity = p.Affinity || svc.Affinity
 		p.PolicyLocal = p.PolicyLocal || svc.local
-		p.NotTCP = p.NotTCP || svc.notTCP
 	}
 	return p
 }

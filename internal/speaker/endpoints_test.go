@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"runtime"
-	"slices"
 	"testing"
 
 	"github.com/go-kit/log"
@@ -78,43 +77,33 @@ func (p podLoop) scaleUpAndDown() {
 	p.pods("a@n1")
 }
 
-func TestAddressStaysWhileALivingPodHasUDPFlows(t *testing.T) {
+func TestOwnerReportsWhatTheTestOfItsTrafficShows(t *testing.T) {
 	p := newPodLoop(t, 1)
-	p.container.status.Preflight = steering.Preflight{shopAddress: true}
-	flowsToA := steering.Load{Flows: map[netip.Addr][]netip.Addr{shopAddress: {clustertest.PodAddress("a")}}}
-	for _, step := range []struct {
-		story            string
-		pods             []string
-		counted          bool
-		counts, reported bool
-	}{
-		{"the pod is here", []string{"a@n1"}, false, false, false},
-		{"it is replaced, and the flows are not known", []string{"a@n1!", "b@n2"}, false, true, false},
-		{"the old pod has some", []string{"a@n1!", "b@n2"}, true, true, false},
-		{"it is gone, and the other one is new", []string{"b@n2"}, true, false, true},
-	} {
-		if p.container.status.Counted = step.counted; step.counted {
-			p.container.status.Load = flowsToA
-		}
-		if p.pods(step.pods...); p.container.counts != step.counts || len(p.health.Misplaced) > 0 != step.reported {
-			t.Errorf("%s: the container counts: %t; misplaced are %v", step.story, p.container.counts, p.health.Misplaced)
-		}
+	if len(p.container.leaving) > 0 {
+		t.Errorf("the container tests %v while the pod is here", p.container.leaving)
 	}
-}
-
-func TestOwnerReportsWhatTheTestOfItsConnectionsShows(t *testing.T) {
-	p := newPodLoop(t, 1)
-	p.shop.Spec.Ports = []corev1.ServicePort{{Port: 80}}
 	p.pods("a@n1!", "b@n2")
-	if !slices.Equal(p.container.leaving, []netip.Addr{shopAddress}) || len(p.health.Misplaced) > 0 {
-		t.Errorf("at first, the container tests %v, and misplaced are %v", p.container.leaving, p.health.Misplaced)
+	revision, isTested := p.container.leaving[shopAddress]
+	if !isTested || len(p.health.Misplaced) > 0 {
+		t.Errorf("when it is replaced, the container tests %v, and misplaced are %v", p.container.leaving, p.health.Misplaced)
 	}
-	for _, passed := range []bool{false, true} {
-		p.container.status.Preflight = steering.Preflight{shopAddress: passed}
+	for _, step := range []struct {
+		story    string
+		found    steering.Finding
+		reported bool
+		reason   string // of the feature
+	}{
+		{story: "the old pod has flows", found: steering.Finding{Flows: []netip.Addr{clustertest.PodAddress("a")}}},
+		{story: "the test cannot run", found: steering.Finding{Stays: v1beta1.StaysUntested}},
+		{story: "a packet is changed", found: steering.Finding{Stays: v1beta1.StaysPacketsRewritten}, reason: v1beta1.ReasonPacketsRewritten},
+		{story: "it finds nothing", reported: true},
+	} {
+		step.found.Revision = revision
+		p.container.status.Preflight = steering.Preflight{shopAddress: step.found}
 		p.step()
 		reason := partOf[*steeringPart](p.Loop).features().Steering.Reason
-		if len(p.health.Misplaced) > 0 != passed || reason == v1beta1.ReasonPacketsRewritten == passed {
-			t.Errorf("passed: %t; misplaced are %v, and steering has the reason %q", passed, p.health.Misplaced, reason)
+		if len(p.health.Misplaced) > 0 != step.reported || reason != step.reason {
+			t.Errorf("%s: misplaced are %v, and steering has the reason %q", step.story, p.health.Misplaced, reason)
 		}
 	}
 }

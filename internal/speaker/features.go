@@ -44,7 +44,7 @@ func (s *steeringPart) features() *v1beta1.Features {
 		Outdated:   status.Outdated,
 	}
 	if status.Steers() {
-		f.Steering = featureOf(true, cmp.Or(s.rewritten(), s.failedPreflight(), status.NotAsked))
+		f.Steering = featureOf(true, cmp.Or(s.rewritten(), status.NotAsked))
 	}
 	if fault := s.returnFault(); fault.Exists() || len(status.Returned.Interfaces) > 0 {
 		f.ReturnPath = featureOf(!fault.Exists(), fault)
@@ -52,20 +52,15 @@ func (s *steeringPart) features() *v1beta1.Features {
 	return &f
 }
 
-// rewritten returns a fault while a node reports that the network changes packets.
+// rewritten returns a fault while a node reports that the network changes packets, or the test before a move shows it.
 func (s *steeringPart) rewritten() (none steering.Fault) {
-	if s.state.RewrittenAt == "" {
-		return none
+	switch {
+	case s.state.RewrittenAt != "":
+		return steering.Rewritten(s.state.RewrittenAt)
+	case s.status().Preflight.SawRewrite():
+		return steering.Rewritten(s.node)
 	}
-	return steering.Rewritten(s.state.RewrittenAt)
-}
-
-// failedPreflight returns the same fault while this node keeps an address because of its own test.
-func (s *steeringPart) failedPreflight() (none steering.Fault) {
-	if !s.status().Preflight.HasFailures() {
-		return none
-	}
-	return steering.Rewritten(s.node)
+	return none
 }
 
 // egressFeature returns the state of egress. It is active if at least one pod uses the address of its Service.

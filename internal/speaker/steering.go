@@ -1,7 +1,7 @@
 package speaker
 
 import (
-	"net/netip"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,8 +19,8 @@ type Steering interface {
 	Steer(steering.Table)
 	// Count starts or stops counting the connections that this node serves.
 	Count(connections bool)
-	// Preflight sets the addresses whose connections are to be tested, because they would leave this node by choice.
-	Preflight(leaving []netip.Addr)
+	// Preflight sets the addresses whose traffic is to be tested, because they would leave this node by choice.
+	Preflight(steering.Leaving)
 	Status() steering.Status
 	Changed() <-chan struct{} // for Status
 }
@@ -62,7 +62,7 @@ func (s *steeringPart) wakeup() (<-chan struct{}, func()) {
 func (s *steeringPart) read(*changes) {
 	status := s.status()
 	s.published.steering = status
-	s.owner.SetTraffic(status)
+	s.owner.SetPreflight(status.Preflight)
 	s.routes.SetPreflight(status.Preflight)
 }
 
@@ -92,7 +92,9 @@ func (s *steeringPart) update(c *changes) time.Time {
 		return time.Time{}
 	}
 	s.updateCount()
-	s.driver.Preflight(append(s.owner.WantsPreflight(), s.routes.WantsPreflight()...))
+	leaving := s.routes.WantsPreflight()
+	maps.Copy(leaving, s.owner.WantsPreflight())
+	s.driver.Preflight(leaving)
 	due := !s.wake.IsZero() && !c.now.Before(s.wake)
 	status := s.status()
 	s.returned = s.returned || len(status.Returned.Interfaces) > 0
@@ -131,14 +133,13 @@ func (s *steeringPart) changesEgress(c *changes) bool {
 	return false
 }
 
-// updateCount has the container count what this node serves while a user or a misplaced address waits for that.
+// updateCount has the container count the connections of this node while a user may wait for that.
 func (s *steeringPart) updateCount() {
-	needsFlows, anew := s.owner.WantsFlows()
-	if draining := s.keptBy().draining; anew || draining != s.drained {
+	if draining := s.keptBy().draining; draining != s.drained {
 		s.drained = draining
-		s.driver.Count(false) // an earlier count must neither end a drain nor allow a move
+		s.driver.Count(false) // an earlier count must not end a drain
 	}
-	s.driver.Count(needsFlows || s.mayStopSoon())
+	s.driver.Count(s.mayStopSoon())
 }
 
 // mayStopSoon reports whether this node is drained or cordoned.

@@ -22,17 +22,17 @@ import (
 
 // fakeSteering is a steering container.
 type fakeSteering struct {
-	leaving []netip.Addr
+	leaving steering.Leaving
 	status  steering.Status
 	table   steering.Table
 	counts  bool
 }
 
-func (s *fakeSteering) Steer(t steering.Table)   { s.table = t }
-func (s *fakeSteering) Count(on bool)            { s.counts = on }
-func (s *fakeSteering) Preflight(l []netip.Addr) { s.leaving = l }
-func (s *fakeSteering) Status() steering.Status  { return s.status }
-func (s *fakeSteering) Changed() <-chan struct{} { return nil }
+func (s *fakeSteering) Steer(t steering.Table)       { s.table = t }
+func (s *fakeSteering) Count(on bool)                { s.counts = on }
+func (s *fakeSteering) Preflight(l steering.Leaving) { s.leaving = l }
+func (s *fakeSteering) Status() steering.Status      { return s.status }
+func (s *fakeSteering) Changed() <-chan struct{}     { return nil }
 
 func because(reason string) steering.Fault {
 	return steering.Fault{Reason: reason, Message: "so it is"}

@@ -15,13 +15,16 @@ import (
 type Neighbors struct {
 	Subnet
 	Nodes []string // at most MaxNeighbors
+	// SteppedBack is how many of these do not steer, because their own probes are lost. They come last.
+	SteppedBack int `json:",omitempty"`
 }
 
-// PeersOf returns the nodes of some Neighbors with their MAC addresses.
-func (t Table) PeersOf(n Neighbors) (out []Peer) {
+// SteeringPeers returns those of some Neighbors that steer, with their MAC addresses.
+func (t Table) SteeringPeers(n Neighbors) (out []Peer) {
+	nodes := n.Nodes[:len(n.Nodes)-n.SteppedBack]
 	for _, l := range t.Links {
 		for _, p := range l.Peers {
-			if l.Interface == n.Interface && slices.Contains(n.Nodes, p.Node) {
+			if l.Interface == n.Interface && slices.Contains(nodes, p.Node) {
 				out = append(out, p)
 			}
 		}

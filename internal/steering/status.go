@@ -1,9 +1,7 @@
 package steering
 
 import (
-	"maps"
 	"net/netip"
-	"slices"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/network"
@@ -52,21 +50,6 @@ const (
 	Shutdown
 )
 
-// Load is what a node serves at the addresses of Services.
-type Load struct {
-	// Connections is the number of TCP connections that would break with the node.
-	Connections int `json:"connections,omitempty"`
-	// Flows has the pods with flows of other protocols, by the address of their Service.
-	Flows map[netip.Addr][]netip.Addr `json:"flows,omitempty"`
-}
-
-// Preflight has the addresses whose connections were tested before a move by choice. An address has passed unless the network
-// changes the packets of one of them. Nobody modifies a Preflight.
-type Preflight map[netip.Addr]bool
-
-// HasFailures reports whether an address has not passed.
-func (p Preflight) HasFailures() bool { return slices.Contains(slices.Collect(maps.Values(p)), false) }
-
 // Status is what a speaker knows of its steering container.
 type Status struct {
 	Phase Phase
@@ -83,10 +66,10 @@ type Status struct {
 	// Flushed means that the kernel has lost the rules of kube-proxy, so that traffic for Services reaches no pod.
 	Flushed bool
 
-	// Load is what this node serves, if it is Counted.
-	Load
-	Counted bool
-	// Preflight has the results for the addresses that would leave this node by choice.
+	// Connections is the number of TCP connections that would break with this node, if they are Counted.
+	Connections int
+	Counted     bool
+	// Preflight has the findings for the addresses that would leave this node by choice.
 	Preflight Preflight
 	// Lingering are the addresses to which this node has connections although it serves no new ones. It has an address from
 	// the moment that the kernel stops serving it.

@@ -73,6 +73,7 @@ var whyItStays = map[string]string{
 	v1beta1.StaysPodNotReady:      "it waits for up to a minute for a pod there that is not ready",
 	v1beta1.StaysMovedOften:       "it has moved five times in five minutes",
 	v1beta1.StaysNoSharedSubnet:   "a move would break connections, because the nodes share no subnet",
+	v1beta1.StaysUntested:         "a move might break connections: test packets do not come back. Check firewalls between the nodes, and its steering container's log",
 	v1beta1.StaysPacketsRewritten: "a move would break connections, because the network changes packets between nodes",
 }
 

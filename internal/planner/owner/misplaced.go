@@ -36,7 +36,6 @@ const (
 type misplacements struct {
 	state     *cluster.State
 	misplaced map[netip.Addr]*address
-	flows     flowCount
 	preflight steering.Preflight
 
 	// At the last change of nodes:
@@ -49,6 +48,7 @@ type placement struct {
 	known    bool // pods was set
 	pods     cluster.Pods
 	served   []servedPod // sorted by address
+	revision int         // of served; see steering.Leaving
 	follows  bool        // see cluster.State.FollowsPods
 	survives bool        // see cluster.State.SurvivesMoves
 	nodes    []string    // see cluster.State.BetterOwners
@@ -72,8 +72,7 @@ type placement struct {
 type hold struct {
 	reason string    // see v1beta1.Announcement.Stays; empty if the address may move
 	until  time.Time // when to decide again although nothing happens; zero for never
-	counts bool      // the decision depends on the flows through this node
-	tests  bool      // likewise, on the preflight test
+	tests  bool      // the decision depends on the preflight test
 }
 
 // notYet holds an address that is about to move. Users do not see this reason.
@@ -129,11 +128,7 @@ func (m *misplacements) holdOf(a *address, now time.Time) hold {
 	case len(pl.moves) == mostMoves && now.Sub(pl.moves[0]) < movesTime:
 		return hold{reason: v1beta1.StaysMovedOften, until: pl.moves[0].Add(movesTime)}
 	}
-	h := m.suffering(a, now)
-	if h.reason == "" && !pl.hasOnlyNewPods(now) {
-		h.reason, h.tests = m.preflightReason(a.addr), true
-	}
-	return h
+	return m.suffering(a, now)
 }
 
 // readReport adds to the result of an election whether the owner reports the address as misplaced.
@@ -167,14 +162,11 @@ func (p *Planner) updateMisplaced(a *address, now time.Time) {
 	case pl.why != election.Fit:
 		h = p.holdOf(a, now)
 	case a.claim.Node == p.self && pl.awaitsSuccessor(): // it gathers the evidence in advance
-		h = hold{reason: notYet, counts: !pl.survives && pl.pods.NotTCP, tests: true}
+		h = hold{reason: notYet, tests: true}
 	default:
 		pl.hold = hold{}
 		delete(p.misplaced, a.addr)
 		return
-	}
-	if h.counts && !pl.counts {
-		p.flows.known, p.flows.outdated = false, true
 	}
 	pl.hold, p.misplaced[a.addr] = h, a
 }
@@ -216,14 +208,9 @@ func (p *Planner) markMisplaced(nodes map[string]struct{}) {
 }
 
 // Misplaced returns the addresses that this node is to report if it steers; sorted.
-func (m *misplacements) Misplaced() []netip.Addr {
-	return m.addressesWith(func(h hold) bool { return h.reason == "" })
-}
-
-// addressesWith returns the misplaced addresses whose hold matches; sorted.
-func (m *misplacements) addressesWith(matches func(hold) bool) (out []netip.Addr) {
+func (m *misplacements) Misplaced() (out []netip.Addr) {
 	for _, a := range m.misplaced {
-		if matches(a.placement.hold) {
+		if a.placement.reason == "" {
 			out = append(out, a.addr)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/election"
@@ -25,7 +26,7 @@ type following struct {
 	*speakers
 	ring      []network.Member
 	services  []*corev1.Service
-	flows     []string // the pods with flows to vip
+	flows     []string // the pods with flows
 	forwarded bool     // the network changes the packets of a connection
 	moves     []string
 }
@@ -44,7 +45,7 @@ func newFollowing(t *testing.T) *following {
 // pass lets time pass, in steps of a second.
 func (f *following) pass(d time.Duration) {
 	for end := f.now.Add(d); ; f.now = f.now.Add(time.Second) {
-		for range 5 { // the count, the test, the report, the claim, and the end of the report
+		for range 4 { // the test, the report, the claim, and the end of the report
 			f.exchange()
 		}
 		if !f.now.Before(end) {
@@ -54,14 +55,16 @@ func (f *following) pass(d time.Duration) {
 }
 
 func (f *following) exchange() {
-	flows := map[netip.Addr][]netip.Addr{}
+	var found steering.Finding
 	for _, pod := range f.flows {
-		flows[vipAddr] = append(flows[vipAddr], clustertest.PodAddress(pod))
+		found.Flows = append(found.Flows, clustertest.PodAddress(pod))
+	}
+	if f.forwarded {
+		found.Stays = v1beta1.StaysPacketsRewritten
 	}
 	for i, m := range f.ring {
 		p := f.planners[m.Node]
-		counts, _ := p.WantsFlows()
-		p.SetTraffic(steering.Status{Load: steering.Load{Flows: flows}, Counted: counts, Preflight: p.preflightThat(!f.forwarded)})
+		p.testsShow(found)
 		f.ring[i].Health.Misplaced = p.Misplaced()
 	}
 	f.all(func(p *node) { p.SetMembers(f.ring) })
@@ -74,13 +77,14 @@ func (f *following) exchange() {
 	}
 }
 
-// preflightThat returns the same result for all addresses that wait for the test.
-func (p *node) preflightThat(passes bool) steering.Preflight {
-	results := steering.Preflight{}
-	for _, addr := range p.WantsPreflight() {
-		results[addr] = passes
+// testsShow gives the planner the same finding for all addresses that wait for a test.
+func (p *node) testsShow(found steering.Finding) {
+	findings := steering.Preflight{}
+	for addr, revision := range p.WantsPreflight() {
+		found.Revision = revision
+		findings[addr] = found
 	}
-	return results
+	p.SetPreflight(findings)
 }
 
 // pods replaces the pods; see clustertest.WithPods.

@@ -443,7 +443,7 @@ func (n *simNode) act() {
 	n.planner.SetAnswers(n.driver.answers())
 	n.planner.SetSuspected(n.suspected())
 	n.planner.SetSilent(n.driver.silentSuspects())
-	n.planner.SetTraffic(steering.Status{Preflight: n.planner.preflightThat(true)})
+	n.planner.testsShow(steering.Finding{})
 	p := n.planner.Plan(n.w.clock())
 	n.reportMisplaced()
 	n.driver.setMinority(!n.planner.SeesMajority())

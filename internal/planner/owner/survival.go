@@ -2,7 +2,6 @@ package owner
 
 import (
 	"cmp"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -15,8 +14,9 @@ import (
 // This file decides whether the traffic of an address would survive a move. If steering does not keep all of it, there must be
 // nothing to lose: the pods are new, or the owner's kernel has no flow to them. What steering keeps must pass a test.
 //
-// When a pod replaces the only one, its clients are waiting. Those that connect before the move would depend on the old owner. So the
-// owner counts and tests while the old pod terminates, and not at all if it is gone.
+// The test must have begun after the last change of pods, unless no traffic could begin before that change. When a pod replaces the
+// only one, its clients are waiting, and those that connect before the move would depend on the old owner. So the owner tests as
+// soon as the old pod has stopped serving, and not at all if it is gone.
 
 // newPodTime is how long a pod that has begun to serve counts as new. Kubernetes deletes its predecessor meanwhile.
 const newPodTime = 2 * time.Second
@@ -44,8 +44,8 @@ func (pl *placement) readServed(listed []cluster.Listed, now time.Time) (oneLeft
 		pod, _ := find(pl.served, old.Addr)
 		return pod != old
 	}
-	if slices.ContainsFunc(before, hasChanged) && !allTerminate(before) {
-		pl.counts = false // flows may have gone to the other pods since the last count
+	if slices.ContainsFunc(before, hasChanged) && !allHaveStopped(before) {
+		pl.revision++
 	}
 	return slices.ContainsFunc(before, func(old servedPod) bool {
 		pod, stays := find(pl.served, old.Addr)
@@ -53,19 +53,26 @@ func (pl *placement) readServed(listed []cluster.Listed, now time.Time) (oneLeft
 	})
 }
 
-// hasOnlyNewPods reports whether all pods that have served are new. Then no client has had time to depend on the owner.
-func (pl *placement) hasOnlyNewPods(now time.Time) bool {
-	isOld := func(pod servedPod) bool { return !now.Before(pod.newUntil) }
-	return len(pl.served) > 0 && !slices.ContainsFunc(pl.served, isOld)
+// oldPods returns the pods that have served for so long that clients can depend on the owner, and when the next one will have.
+func (pl *placement) oldPods(now time.Time) (old []servedPod, next time.Time) {
+	for _, pod := range pl.served {
+		if now.Before(pod.newUntil) {
+			next = earliest(cmp.Or(next, pod.newUntil), pod.newUntil)
+		} else {
+			old = append(old, pod)
+		}
+	}
+	return old, next
 }
 
-// awaitsSuccessor reports whether all pods that have served are terminating, and the address will follow the next one.
+// awaitsSuccessor reports whether all pods that have served have stopped, and the address will follow the next one.
 func (pl *placement) awaitsSuccessor() bool {
-	return pl.follows && !pl.pods.PolicyLocal && len(pl.served) > 0 && allTerminate(pl.served)
+	return pl.follows && !pl.pods.PolicyLocal && len(pl.served) > 0 && allHaveStopped(pl.served)
 }
 
-func allTerminate(pods []servedPod) bool {
-	return !slices.ContainsFunc(pods, func(pod servedPod) bool { return !pod.Deleted })
+// allHaveStopped reports whether pods only finish their work. kube-proxy gives them no new clients.
+func allHaveStopped(pods []servedPod) bool {
+	return !slices.ContainsFunc(pods, func(pod servedPod) bool { return !pod.Deleted || pod.Serves })
 }
 
 func find(sorted []servedPod, addr netip.Addr) (servedPod, bool) {
@@ -76,76 +83,52 @@ func find(sorted []servedPod, addr netip.Addr) (servedPod, bool) {
 	return sorted[at], true
 }
 
-// flowCount is what the kernel of this node shows of other protocols than TCP.
-type flowCount struct {
-	known    bool
-	pods     map[netip.Addr][]netip.Addr // that have flows, by the address of their Service
-	outdated bool                        // since the last call of WantsFlows
-}
-
-// SetTraffic sets what the steering container has found out about the traffic through this node: the flows, and the preflight test.
-func (p *Planner) SetTraffic(s steering.Status) {
-	sameFlows := p.flows.known == s.Counted && maps.EqualFunc(p.flows.pods, s.Flows, slices.Equal)
-	if sameFlows && maps.Equal(p.preflight, s.Preflight) {
-		return
-	}
-	p.flows.known, p.flows.pods, p.preflight = s.Counted, s.Flows, s.Preflight
-	for _, a := range p.misplaced {
-		if a.placement.counts || a.placement.tests {
-			p.dirty[a.addr] = struct{}{}
+// WantsPreflight returns the addresses whose move depends on a test of their traffic.
+func (m *misplacements) WantsPreflight() steering.Leaving {
+	leaving := steering.Leaving{}
+	for addr, a := range m.misplaced {
+		if a.placement.tests {
+			leaving[addr] = a.placement.revision
 		}
 	}
+	return leaving
 }
 
-// WantsFlows reports whether a move depends on the flows, and whether the next count must begin after this call.
-func (m *misplacements) WantsFlows() (wanted, anew bool) {
-	for _, a := range m.misplaced {
-		wanted = wanted || a.placement.counts
+// SetPreflight sets what these tests have shown.
+func (p *Planner) SetPreflight(findings steering.Preflight) {
+	for addr, a := range p.misplaced {
+		before, wasTested := p.preflight[addr]
+		found, isTested := findings[addr]
+		if a.placement.tests && (wasTested != isTested || !before.Equal(found)) {
+			p.dirty[addr] = struct{}{}
+		}
 	}
-	anew, m.flows.outdated = m.flows.outdated, false
-	return wanted, anew
+	p.preflight = findings
 }
 
 // suffering returns what would suffer from a move now.
-func (m *misplacements) suffering(a *address, now time.Time) (h hold) {
+func (m *misplacements) suffering(a *address, now time.Time) hold {
 	pl := &a.placement
-	if pl.survives {
-		return h
-	}
-	if len(pl.served) == 0 && pl.pods.Affinity { // what serves the address is not in the API
+	old, next := pl.oldPods(now)
+	isUnlisted := len(pl.served) == 0                                // what serves the address is not in the API
+	keepsClients := func(pod servedPod) bool { return !pod.Deleted } // kube-proxy gives the clients of a deleted pod another one
+	switch {
+	case len(old) == 0 && !isUnlisted:
+		return hold{until: next}
+	case pl.survives:
+	case pl.pods.Affinity && (isUnlisted || slices.ContainsFunc(old, keepsClients)):
 		return hold{reason: v1beta1.StaysSessionAffinity}
-	}
-	if len(pl.served) == 0 {
+	case isUnlisted:
 		return hold{reason: v1beta1.StaysFlows}
 	}
-	for _, pod := range pl.served {
-		switch {
-		case now.Before(pod.newUntil):
-			h.until = earliest(cmp.Or(h.until, pod.newUntil), pod.newUntil)
-		case pl.pods.Affinity && !pod.Deleted: // kube-proxy gives the clients of a deleted pod another one
-			return hold{reason: v1beta1.StaysSessionAffinity}
-		case pl.pods.NotTCP:
-			h.counts = true
-			if !pl.counts || !m.flows.known || slices.Contains(m.flows.pods[a.addr], pod.Addr) {
-				h.reason = v1beta1.StaysFlows
-			}
-		}
+	found, isTested := m.preflight[a.addr]
+	hasFlows := func(pod servedPod) bool { return slices.Contains(found.Flows, pod.Addr) }
+	h := hold{reason: found.Stays, until: next, tests: true}
+	switch {
+	case !isTested || found.Revision != pl.revision:
+		h.reason = notYet
+	case !pl.survives && slices.ContainsFunc(old, hasFlows):
+		h.reason = v1beta1.StaysFlows
 	}
 	return h
-}
-
-// WantsPreflight returns the addresses whose move depends on the preflight test of their TCP connections; sorted.
-func (m *misplacements) WantsPreflight() []netip.Addr {
-	return m.addressesWith(func(h hold) bool { return h.tests })
-}
-
-// preflightReason returns why that test keeps an address here; empty if it has passed.
-func (m *misplacements) preflightReason(addr netip.Addr) string {
-	switch passed, isTested := m.preflight[addr]; {
-	case !isTested:
-		return notYet
-	case !passed:
-		return v1beta1.StaysPacketsRewritten
-	}
-	return ""
 }

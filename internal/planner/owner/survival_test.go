@@ -66,20 +66,39 @@ func TestAddressMovesByChoiceOnlyIfItsTrafficSurvives(t *testing.T) {
 	}
 }
 
-func TestCountFromBeforeAChangeOfPodsAllowsNoMove(t *testing.T) {
+func TestFindingFromBeforeAChangeOfPodsAllowsNoMove(t *testing.T) {
 	f := newFollowing(t)
 	f.services[0].Spec.Ports, f.flows = []corev1.ServicePort{{Port: 53, Protocol: "UDP"}}, []string{"a"}
 	f.pods("a@n1")
 	f.pods("a@n1!", "b@n2")
 	f.pass(time.Minute)
 	f.service("shop", clustertest.WithPods(f.services[0], "b@n2"))
-	f.agree(f)
-	if _, anew := f.planners["n1"].WantsFlows(); !anew {
-		t.Error("the owner asks for no new count")
+	if f.agree(f); len(f.planners["n1"].Misplaced()) > 0 {
+		t.Error("the owner reports the address because the last test has shown only flows to the old pod")
 	}
-	f.stays("the last count shows only flows to the old pod", v1beta1.StaysFlows)
 	f.pass(0)
-	f.expect("so does the new one", "n2 PodElsewhere")
+	f.expect("so does a new one", "n2 PodElsewhere")
+}
+
+// kube-proxy gives new clients to a terminating pod until another one is ready.
+func TestAddressStaysForWhatHasJustBegunWithATerminatingPod(t *testing.T) {
+	for reason, begin := range map[string]func(*following){
+		v1beta1.StaysFlows:            func(f *following) { f.flows = []string{"a"} },
+		v1beta1.StaysPacketsRewritten: func(f *following) { f.forwarded = true },
+	} {
+		f := newFollowing(t)
+		f.services[0].Spec.Ports = []corev1.ServicePort{{Port: 80}, {Port: 80, Protocol: "UDP"}}
+		f.pods("a@n1")
+		f.pass(time.Minute)
+		f.pods("a@n1!", "b@n2?")
+		begin(f)
+		f.service("shop", clustertest.WithPods(f.services[0], "a@n1!", "b@n2"))
+		if f.agree(f); len(f.planners["n1"].Misplaced()) > 0 {
+			t.Errorf("%s: the owner reports the address without a new test", reason)
+		}
+		f.pass(0)
+		f.stays("the old pod still serves", reason)
+	}
 }
 
 func TestAddressNeverGoesToAPodThatIsBeingReplaced(t *testing.T) {
@@ -141,10 +160,9 @@ func TestAddressMovesByChoiceOnlyAfterItsConnectionsHavePassedATest(t *testing.T
 
 func TestOwnerReportsAnAddressAsSoonAsItsEvictedPodHasASuccessor(t *testing.T) {
 	for story, c := range map[string]struct{ before, after string }{
-		"the old pod is gone":                  {"b@n2?", "b@n2"},
-		"it still serves":                      {"a@n1! b@n2?", "a@n1! b@n2"},
-		"it has ended, and is still listed":    {"a@n1?!", "a@n1?! b@n2"},
-		"it ends as the new one becomes ready": {"a@n1!", "a@n1?! b@n2"},
+		"the old pod is gone":                   {"b@n2?", "b@n2"},
+		"it has ended, and is still listed":     {"a@n1?!", "a@n1?! b@n2"},
+		"it is removed as the new one is ready": {"a@n1!", "b@n2"},
 	} {
 		f := newFollowing(t)
 		f.services[0].Spec.Ports = []corev1.ServicePort{{Port: 80}, {Port: 80, Protocol: "UDP"}}
@@ -154,17 +172,7 @@ func TestOwnerReportsAnAddressAsSoonAsItsEvictedPodHasASuccessor(t *testing.T) {
 		f.stays(story+", and the new one starts", "")
 		f.service("shop", clustertest.WithPods(f.services[0], strings.Fields(c.after)...))
 		if f.agree(f); len(f.planners["n1"].Misplaced()) == 0 {
-			t.Errorf("%s: the owner waits for a count or a test", story)
+			t.Errorf("%s: the owner waits for a test", story)
 		}
 	}
-}
-
-func TestAddressStaysForAForwardedConnectionToATerminatingPod(t *testing.T) {
-	f := newFollowing(t)
-	f.pods("a@n1")
-	f.pass(time.Minute)
-	f.forwarded = true
-	f.pods("a@n1!", "b@n2?")
-	f.pods("a@n1!", "b@n2")
-	f.stays("the old pod finishes its requests", v1beta1.StaysPacketsRewritten)
 }

@@ -39,26 +39,30 @@ func (r *Planner) allSteerOn(names []string) bool {
 // way back would redistribute the traffic too.
 func (r *Planner) updateYields(addr netip.Addr) {
 	delete(r.waiting, addr)
-	switch {
+	switch found, isTested := r.preflight[addr]; {
 	case !r.hasBetterNode(addr):
 		delete(r.yields, addr)
 	case r.yields[addr] || !r.allSteer || !r.cluster.SurvivesMoves(addr):
-	case r.preflight[addr]:
+	case isTested && found.Stays == "":
 		r.yields[addr] = true
 	default:
 		r.waiting[addr] = struct{}{}
 	}
 }
 
-// WantsPreflight returns the addresses for which routers are to prefer other nodes as soon as SetPreflight allows it; sorted.
-func (r *Planner) WantsPreflight() []netip.Addr {
-	return slices.SortedFunc(maps.Keys(r.waiting), netip.Addr.Compare)
+// WantsPreflight returns the addresses for which routers are to prefer other nodes as soon as SetPreflight allows it.
+func (r *Planner) WantsPreflight() steering.Leaving {
+	leaving := steering.Leaving{}
+	for addr := range r.waiting {
+		leaving[addr] = 0
+	}
+	return leaving
 }
 
 // SetPreflight sets what the test of this node's connections to these addresses has shown.
-func (r *Planner) SetPreflight(results steering.Preflight) {
-	if !maps.Equal(r.preflight, results) {
-		r.preflight = results
+func (r *Planner) SetPreflight(findings steering.Preflight) {
+	if !maps.EqualFunc(r.preflight, findings, steering.Finding.Equal) {
+		r.preflight = findings
 		maps.Copy(r.pending, r.waiting)
 	}
 }

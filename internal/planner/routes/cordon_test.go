@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/network"
@@ -17,9 +18,9 @@ import (
 // rack is the planner of n1, which shares a router and a link with n2. Both steer, and have a pod.
 type rack struct {
 	speaker
-	members   []network.Member
-	shop      *corev1.Service
-	forwarded bool // the network changes the packets of a connection of n1
+	members []network.Member
+	shop    *corev1.Service
+	found   steering.Finding // by the test of the connections of n1
 }
 
 func newRack(t *testing.T) *rack {
@@ -45,11 +46,11 @@ func (r *rack) isAvoided(cordoned ...string) bool {
 	r.Changed(r.State.Update(epoch))
 	r.SetEntries([]string{"eth0"})
 	r.Planner.Update(epoch)
-	results := steering.Preflight{}
-	for _, addr := range r.WantsPreflight() {
-		results[addr] = !r.forwarded
+	findings := steering.Preflight{}
+	for addr := range r.WantsPreflight() {
+		findings[addr] = r.found
 	}
-	r.SetPreflight(results)
+	r.SetPreflight(findings)
 	r.Planner.Update(epoch)
 	return r.Routes()[netip.MustParsePrefix("192.0.2.1/32")][0].Equal(network.Route{}.Leaving())
 }
@@ -74,7 +75,8 @@ func TestCordonChangesNoRouteIfTrafficWouldSuffer(t *testing.T) {
 		"n2 does not steer":     func(r *rack) { r.members[1].Health.Steers = false },
 		"n2 has no session":     func(r *rack) { r.members[1].Health.Unheard = true },
 		"packets are rewritten": func(r *rack) { r.members[1].Health.SawRewrite = true },
-		"a port is forwarded":   func(r *rack) { r.forwarded = true },
+		"a port is forwarded":   func(r *rack) { r.found.Stays = v1beta1.StaysPacketsRewritten },
+		"the test cannot run":   func(r *rack) { r.found.Stays = v1beta1.StaysUntested },
 		"n2 is in another rack": func(r *rack) {
 			r.members[1].Health.Interfaces = []network.Interface{plannertest.On("eth0", "203.0.113.0/24")}
 		},

@@ -14,8 +14,8 @@ import (
 func (s *Planner) Neighbors(links []steering.Link, entries []string) (out []steering.Neighbors) {
 	for l, i := range s.probed(links, entries) {
 		for _, own := range []netip.Addr{i.IPv4, i.IPv6} {
-			if nodes := s.echoing(l, own); len(nodes) > 0 {
-				out = append(out, steering.Neighbors{Subnet: steering.Subnet{Interface: l.Interface, IPv4: own.Is4()}, Nodes: nodes})
+			if n := s.echoing(l, own); len(n.Nodes) > 0 {
+				out = append(out, n)
 			}
 		}
 	}
@@ -43,7 +43,7 @@ func (s *Planner) probed(links []steering.Link, entries []string) iter.Seq2[stee
 
 // echoing returns some nodes on a link that send probes back, for the IP version of this node's address there. Those that steer
 // come first, because their way is known to work. Each node begins with the next one by name, so that none gets all probes.
-func (s *Planner) echoing(l steering.Link, own netip.Addr) []string {
+func (s *Planner) echoing(l steering.Link, own netip.Addr) steering.Neighbors {
 	next := max(slices.IndexFunc(l.Peers, func(p steering.Peer) bool { return p.Node > s.cluster.Self }), 0)
 	var steer, others []string
 	for _, p := range slices.Concat(l.Peers[next:], l.Peers[:next]) {
@@ -58,5 +58,8 @@ func (s *Planner) echoing(l steering.Link, own netip.Addr) []string {
 		}
 	}
 	all := append(steer, others...)
-	return all[:min(len(all), steering.MaxNeighbors)]
+	n := steering.Neighbors{Subnet: steering.Subnet{Interface: l.Interface, IPv4: own.Is4()}}
+	n.Nodes = all[:min(len(all), steering.MaxNeighbors)]
+	n.SteppedBack = max(len(n.Nodes)-len(steer), 0)
+	return n
 }

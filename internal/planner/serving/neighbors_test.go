@@ -41,6 +41,10 @@ func TestProbesGoToNeighborsThatSendThemBack(t *testing.T) {
 		var got []string
 		for _, n := range p.Neighbors(table.Links, []string{"eth0"}) {
 			got = append(got, fmt.Sprint(n.Interface, " ", n.Nodes))
+			isSteppedBack := func(node string) bool { return p.Members[node].Health.SteppedBack }
+			if steer := slices.DeleteFunc(slices.Clone(n.Nodes), isSteppedBack); len(table.SteeringPeers(n)) != len(steer) {
+				t.Errorf("%s: %v count as steering, want %v", c.story, table.SteeringPeers(n), steer)
+			}
 		}
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: probes go to %v, want %s", c.story, got, c.want)

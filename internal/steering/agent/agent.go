@@ -4,7 +4,6 @@
 package agent
 
 import (
-	"net/netip"
 	"time"
 
 	"heraldlb.io/herald/internal/network"
@@ -17,11 +16,11 @@ const renewInterval = 5 * time.Second
 // request is a speaker's message. Without a Table, it renews the rules of the last one.
 type request struct {
 	Table *steering.Table `json:"table,omitempty"`
-	// Count requests the Load. With Recount, the result of an earlier reading is not enough.
+	// Count requests the Connections. With Recount, the result of an earlier reading is not enough.
 	Count   bool `json:"count,omitempty"`
 	Recount bool `json:"recount,omitempty"`
 	// Leaving are the addresses for which a Preflight is wanted.
-	Leaving []netip.Addr `json:"leaving,omitempty"`
+	Leaving steering.Leaving `json:"leaving,omitempty"`
 	// Ending says why the speaker is about to end.
 	Ending steering.Ending `json:"ending,omitempty"`
 	// Ping only asks for an answer. It comes from a liveness probe.
@@ -29,7 +28,8 @@ type request struct {
 }
 
 type response struct {
-	steering.Load
+	// Connections is the result of Kernel.Count.
+	Connections int `json:"connections,omitempty"`
 	// News means that this is no answer: the speaker is to ask again, because the Verdict, NotAsked or Preflight has changed.
 	News bool `json:"news,omitempty"`
 	// Fault is why the kernel does not follow the Table.
@@ -60,9 +60,9 @@ type Kernel interface {
 	Probe(steering.Table) (steering.Outcome, error)
 	// ProbePaths probes some of the Table's paths, and returns those that do not work. It runs at the same time as other methods.
 	ProbePaths(steering.Table, []steering.Path) (lost []steering.Path, err error)
-	// Rewritten returns those of some addresses that have a connection whose packets the network changes between nodes. It runs at
-	// the same time as other methods.
-	Rewritten(steering.Table, []netip.Addr) ([]netip.Addr, error)
+	// Preflight tests the traffic to some addresses. It can leave out those without findings, and sets no revisions. It runs at the
+	// same time as other methods.
+	Preflight(steering.Table, steering.Leaving) (steering.Preflight, error)
 	// ResetOrphans resets the kept connections whose pods are gone, and reports whether others may follow without a new Table.
 	// It takes seconds, and runs at the same time as other methods.
 	ResetOrphans(steering.Table) (done steering.Resets, again bool, err error)
@@ -76,8 +76,8 @@ type Kernel interface {
 	Packets() (steering.Packets, error)
 	// PortUse returns how connections of pods to the outside use source ports. It may take long, and runs at the same time as other methods.
 	PortUse(steering.Table) (steering.PortUse, error)
-	// Load returns what this node serves at the addresses. With Table.EndsKept, only what ResetAll ends counts.
-	Load(steering.Table) (steering.Load, error)
+	// Count returns the number of TCP connections that this node serves. With Table.EndsKept, only what ResetAll ends counts.
+	Count(steering.Table) (int, error)
 	// Lingering returns the addresses to which this node has connections although it serves no new ones. Like PortUse, it may take long.
 	Lingering(steering.Table) (network.AddressFilter, error)
 	// Flushed reports whether the kernel has lost the rules that forward Services' traffic to pods.

@@ -24,23 +24,24 @@ import (
 
 // kernel records the calls.
 type kernel struct {
-	mu        sync.Mutex
-	applied   []steering.Table
-	renewed   int
-	fails     error
-	flushed   bool
-	off       bool
-	removed   bool
-	ended     bool // all connections
-	inherits  bool
-	outcome   steering.Outcome // of each round of probes
-	lost      []steering.Path
-	rewritten []netip.Addr
-	podEnds   bool          // a pod with kept connections is ending
-	orphans   int           // the calls of ResetOrphans
-	wasReset  bool          // before a shutdown
-	slowness  time.Duration // of Apply
-	reading   chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
+	mu         sync.Mutex
+	applied    []steering.Table
+	renewed    int
+	fails      error
+	flushed    bool
+	off        bool
+	removed    bool
+	ended      bool // all connections
+	inherits   bool
+	outcome    steering.Outcome // of each round of probes
+	lost       []steering.Path
+	findings   steering.Preflight
+	untestable error         // of Preflight
+	podEnds    bool          // a pod with kept connections is ending
+	orphans    int           // the calls of ResetOrphans
+	wasReset   bool          // before a shutdown
+	slowness   time.Duration // of Apply
+	reading    chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
 }
 
 func (k *kernel) Flushed() bool {
@@ -70,9 +71,9 @@ func (k *kernel) ProbePaths(steering.Table, []steering.Path) (lost []steering.Pa
 	return lost, nil
 }
 
-func (k *kernel) Rewritten(steering.Table, []netip.Addr) (out []netip.Addr, err error) {
-	k.change(func() { out = k.rewritten })
-	return out, nil
+func (k *kernel) Preflight(steering.Table, steering.Leaving) (out steering.Preflight, err error) {
+	k.change(func() { out, err = k.findings, k.untestable })
+	return out, err
 }
 
 func (k *kernel) ResetOrphans(steering.Table) (done steering.Resets, again bool, err error) {
@@ -104,9 +105,7 @@ func (k *kernel) Packets() (steering.Packets, error) {
 	return steering.Packets{Steered: map[string]uint64{"n2": 7}}, nil
 }
 
-func (k *kernel) Load(steering.Table) (steering.Load, error) {
-	return steering.Load{Connections: 5}, nil
-}
+func (k *kernel) Count(steering.Table) (int, error) { return 5, nil }
 
 // Lingering has connections to all addresses until they end.
 func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {

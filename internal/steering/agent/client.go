@@ -5,10 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
-	"net/netip"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
@@ -48,7 +47,7 @@ type Client struct {
 	followed *steering.Table // the last one that the server has answered to
 	counts   bool
 	recount  bool // no request was sent since counts has changed
-	leaving  []netip.Addr
+	leaving  steering.Leaving
 	ending   steering.Ending
 	answered steering.Status // as the last answer says
 	owed     time.Time       // since when the server owes an answer; zero if it owes none
@@ -92,11 +91,11 @@ func (c *Client) Count(connections bool) {
 	}
 }
 
-// Preflight sets the addresses that would leave this node by choice. The Status then shows whether their connections would survive.
-func (c *Client) Preflight(leaving []netip.Addr) {
+// Preflight sets the addresses that would leave this node by choice. The Status then shows whether their traffic would survive.
+func (c *Client) Preflight(leaving steering.Leaving) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !slices.Equal(c.leaving, leaving) {
+	if !maps.Equal(c.leaving, leaving) {
 		c.leaving = leaving
 		idle.Notify(c.wake)
 	}
@@ -294,8 +293,8 @@ func (c *Client) record(r request, answer response, sent *steering.Table) {
 		c.owed, c.followed = time.Time{}, sent
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
-		s.Flushed, s.Lingering, s.Load, s.Counted = answer.Flushed, answer.Lingering, answer.Load, r.Count && !c.recount
-		s.NotAsked, s.Preflight = answer.NotAsked, answer.Preflight
+		s.Flushed, s.Lingering, s.NotAsked, s.Preflight = answer.Flushed, answer.Lingering, answer.NotAsked, answer.Preflight
+		s.Connections, s.Counted = answer.Connections, r.Count && !c.recount
 		if r.Table != nil {
 			s.Exits = r.Table.Egress.Pods
 		}

@@ -3,50 +3,50 @@ package agent
 import (
 	"context"
 	"maps"
-	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/go-kit/log/level"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/steering"
 )
 
-// This file tests the connections of the addresses that would leave this node by choice.
+// This file tests the traffic of the addresses that would leave this node by choice.
 
 // preflightPause limits the tests to a quarter of a core: the pause after one is this multiple of what it took. A longer pause
 // would delay the addresses whose pods move next.
 const preflightPause = 3
 
 // setLeaving replaces the addresses that are to be tested. It is called with the lock held.
-func (s *server) setLeaving(addrs []netip.Addr) {
+func (s *server) setLeaving(leaving steering.Leaving) {
 	if !s.judge.Works || s.fault.Exists() { // no rule would drop the test packets
-		addrs = nil
+		leaving = nil
 	}
-	if slices.Equal(s.leaving, addrs) {
+	if maps.Equal(s.leaving, leaving) {
 		return
 	}
-	s.leaving = addrs
-	s.keepResults(s.preflight)
-	if len(s.preflight) < len(addrs) {
+	s.leaving = leaving
+	s.keepValid(s.preflight)
+	if len(s.preflight) < len(leaving) {
 		idle.Notify(s.untested)
 	}
 }
 
-// keepResults sets the results of the addresses that are leaving. One that wants to leave later needs a new test.
-func (s *server) keepResults(results steering.Preflight) {
+// keepValid sets the findings for the current revisions. An address that wants to leave later needs a new test.
+func (s *server) keepValid(findings steering.Preflight) {
 	s.preflight = steering.Preflight{}
-	for _, addr := range s.leaving {
-		if passed, isTested := results[addr]; isTested {
-			s.preflight[addr] = passed
+	for addr, f := range findings {
+		if revision, leaves := s.leaving[addr]; leaves && revision == f.Revision {
+			s.preflight[addr] = f
 		}
 	}
 }
 
-// testLeaving tests a further address at once. It repeats the tests, because connections come and go.
+// testLeaving tests at once if a finding is missing. It repeats the tests, because connections come and go.
 func (s *server) testLeaving(ctx context.Context) {
 	var again <-chan time.Time
+	var failed bool
 	for {
 		select {
 		case <-ctx.Done():
@@ -61,29 +61,38 @@ func (s *server) testLeaving(ctx context.Context) {
 			continue
 		}
 		began := cpuTime()
-		rewritten, err := s.kernel.Rewritten(table, due)
+		findings, err := s.kernel.Preflight(table, due)
 		took := cpuTime() - began
-		if err != nil {
-			level.Warn(s.logger).Log("msg", "cannot test whether the network changes packets: addresses move without this test", "err", err)
+		if err != nil && !failed {
+			level.Warn(s.logger).Log("msg", "cannot test whether connections would survive a move: no address leaves by choice", "err", err)
 		}
-		s.concludePreflight(due, rewritten)
+		failed = err != nil
+		s.concludePreflight(due, findings, failed)
 		again = time.After(pauseAfter(renewInterval, took))
-		time.Sleep(preflightPause * took)
+		select {
+		case <-ctx.Done():
+		case <-time.After(preflightPause * took):
+		}
 	}
 }
 
-func (s *server) concludePreflight(tested, rewritten []netip.Addr) {
+func (s *server) concludePreflight(tested steering.Leaving, findings steering.Preflight, failed bool) {
+	all := steering.Preflight{}
+	for addr, revision := range tested {
+		f := findings[addr]
+		if f.Revision = revision; failed && f.Stays == "" {
+			f.Stays = v1beta1.StaysUntested
+		}
+		all[addr] = f
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before, results := s.preflight, steering.Preflight{}
-	for _, addr := range tested {
-		results[addr] = !slices.Contains(rewritten, addr)
+	before := s.preflight
+	s.keepValid(all)
+	if s.preflight.SawRewrite() && !before.SawRewrite() {
+		level.Warn(s.logger).Log("msg", "a move would break connections: their addresses do not leave by choice", "err", steering.Rewritten(s.table.Self))
 	}
-	s.keepResults(results)
-	if s.preflight.HasFailures() && !before.HasFailures() {
-		level.Warn(s.logger).Log("msg", "addresses stay: a move would break connections", "err", steering.Rewritten(s.table.Self))
-	}
-	if !maps.Equal(before, s.preflight) {
+	if !maps.EqualFunc(before, s.preflight, steering.Finding.Equal) {
 		s.notifySpeakers()
 	}
 }

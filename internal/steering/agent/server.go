@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"reflect"
 	"sync"
@@ -86,7 +85,7 @@ type signals struct {
 	stopped     chan struct{} // there may be new lingering connections
 	unprobed    chan struct{} // it is time for probes
 	pathsDue    chan struct{} // likewise, for the paths to holders
-	untested    chan struct{} // a further address would leave this node by choice
+	untested    chan struct{} // an address that would leave this node has no valid finding
 	podsChanged chan struct{} // kept connections may have to end
 }
 
@@ -114,13 +113,13 @@ type server struct {
 	unknown     bool                   // other nodes may not know of the last change of judge.Works yet
 	speakers    map[chan struct{}]bool // each receives a value when the verdict has changed
 	ending      steering.Ending        // of the last request
-	leaving     []netip.Addr           // likewise, while this node steers
+	leaving     steering.Leaving       // likewise, while this node steers
 	preflight   steering.Preflight     // for these
 
-	packets  steering.Packets // as last read
-	load     steering.Load
-	counters reading // of packets
-	count    reading // of connections
+	packets     steering.Packets // as last read
+	connections int
+	counters    reading // of packets
+	count       reading // of connections
 }
 
 func newServer(kernel Kernel, logger log.Logger) *server {
@@ -283,10 +282,10 @@ func (s *server) apply(r request) (answer response, err error) {
 	}
 	if r.Count && err == nil {
 		err = s.count.read(connectionsPause, func() (err error) {
-			s.load, err = s.kernel.Load(s.table)
+			s.connections, err = s.kernel.Count(s.table)
 			return err
 		})
-		answer.Load = s.load
+		answer.Connections = s.connections
 	}
 	return answer, err
 }

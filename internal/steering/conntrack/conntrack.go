@@ -27,18 +27,15 @@ const (
 	unacknowledged = 0x10
 )
 
-// Load returns what this node serves at the addresses. Connections that it only forwards are not in the kernel's table.
-func Load(t steering.Table) (steering.Load, error) {
-	load := steering.Load{Flows: map[netip.Addr][]netip.Addr{}}
-	err := entries(false, func(e entry, _ []byte) {
-		switch addr, pod := e.to.Addr(), e.server.Addr(); {
-		case e.isTCPTo(t) && e.isAwaited():
-			load.Connections++
-		case e.isFlowTo(t) && !slices.Contains(load.Flows[addr], pod):
-			load.Flows[addr] = append(load.Flows[addr], pod)
+// Count returns the number of TCP connections that this node serves at the addresses. Those that it only forwards are not in the
+// kernel's table.
+func Count(t steering.Table) (n int, err error) {
+	err = entries(false, func(e entry, _ []byte) {
+		if e.isTCPTo(t) && e.isAwaited() {
+			n++
 		}
 	})
-	return load, err
+	return n, err
 }
 
 // Connection is a TCP connection that this node serves.
@@ -56,29 +53,24 @@ func Kept(t steering.Table, selects func(pod netip.Addr, among steering.Pods) bo
 	err = entries(false, func(e entry, raw []byte) {
 		pods, isKept := t.Kept[e.to.Addr()]
 		if isKept && e.isTCPTo(t) && e.isAwaited() && selects(e.server.Addr(), pods) && len(out) < maxKept {
-			out = append(out, e.connection(raw))
+			out = append(out, Connection{Client: e.from, Service: e.to, Source: e.source, Pod: e.server, raw: slices.Clone(raw)})
 		}
 	})
 	return out, err
 }
 
-// Sample returns the connections to some addresses, up to a limit for each. The kernel lists them in the order of a hash.
-func Sample(addrs []netip.Addr, limit int) (out []Connection, err error) {
-	room := map[netip.Addr]int{}
-	for _, addr := range addrs {
-		room[addr] = limit
-	}
-	err = entries(false, func(e entry, raw []byte) {
-		if room[e.to.Addr()] > 0 && e.protocol == unix.IPPROTO_TCP && e.isAwaited() {
-			room[e.to.Addr()]--
-			out = append(out, e.connection(raw))
+// Traffic passes on the TCP connections to some addresses, and their flows of other protocols. A single datagram counts as a flow:
+// nothing shows whether it has begun a session.
+func Traffic(to steering.Leaving, connection func(client, service netip.AddrPort), flow func(service, pod netip.Addr)) error {
+	return entries(false, func(e entry, _ []byte) {
+		switch _, isWanted := to[e.to.Addr()]; {
+		case !isWanted:
+		case e.protocol == unix.IPPROTO_TCP && e.isAwaited():
+			connection(e.from, e.to)
+		case e.protocol != unix.IPPROTO_TCP && e.server.Addr() != e.to.Addr():
+			flow(e.to.Addr(), e.server.Addr())
 		}
 	})
-	return out, err
-}
-
-func (e entry) connection(raw []byte) Connection {
-	return Connection{Client: e.from, Service: e.to, Source: e.source, Pod: e.server, raw: slices.Clone(raw)}
 }
 
 // Forget removes connections from the kernel's table. Newer ones with the same ports stay.
@@ -122,13 +114,6 @@ func (e entry) isAwaited() bool {
 func (e entry) isTCPTo(t steering.Table) bool {
 	_, ours := t.Addresses[e.to.Addr()]
 	return ours && e.protocol == unix.IPPROTO_TCP
-}
-
-// isFlowTo reports whether the entry is of another protocol, and leads to a pod. A single datagram counts: nothing shows whether
-// it has begun a session.
-func (e entry) isFlowTo(t steering.Table) bool {
-	_, ours := t.Addresses[e.to.Addr()]
-	return ours && e.protocol != unix.IPPROTO_TCP && e.server.Addr() != e.to.Addr()
 }
 
 // Unanswered finds connections whose first packet has had no answer for a while. It is not safe for concurrent use.

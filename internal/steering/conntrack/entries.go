@@ -57,24 +57,22 @@ type entry struct {
 }
 
 // entries calls each for all entries. raw is the kernel's message, which is only valid during the call: there may be a million. each must not
-// make requests to the kernel. If unanswered is set, newer kernels only return entries without an answer.
+// make requests about this table. If unanswered is set, newer kernels only return entries without an answer.
 func entries(unanswered bool, each func(e entry, raw []byte)) error {
-	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		req := nl.NewNetlinkRequest(subsystem|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
-		req.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: nl.NFNETLINK_V0})
-		if unanswered {
-			req.AddData(nl.NewRtAttr(nl.CTA_STATUS, make([]byte, 4)))
-			req.AddData(nl.NewRtAttr(ctaStatusMask, binary.BigEndian.AppendUint32(nil, seenReply)))
+	req := nl.NewNetlinkRequest(subsystem|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
+	req.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0}) // one pass for both IP versions
+	if unanswered {
+		req.AddData(nl.NewRtAttr(nl.CTA_STATUS, make([]byte, 4)))
+		req.AddData(nl.NewRtAttr(ctaStatusMask, binary.BigEndian.AppendUint32(nil, seenReply)))
+	}
+	err := req.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(msg []byte) bool {
+		if e, ok := parse(msg); ok {
+			each(e, msg)
 		}
-		err := req.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(msg []byte) bool {
-			if e, ok := parse(msg); ok {
-				each(e, msg)
-			}
-			return true
-		})
-		if err != nil && !errors.Is(err, nl.ErrDumpInterrupted) { // an interrupted list may be incomplete, which does no harm
-			return fmt.Errorf("list connections: %w", err)
-		}
+		return true
+	})
+	if err != nil && !errors.Is(err, nl.ErrDumpInterrupted) { // an interrupted list may be incomplete, which does no harm
+		return fmt.Errorf("list connections: %w", err)
 	}
 	return nil
 }

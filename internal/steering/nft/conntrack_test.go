@@ -18,6 +18,7 @@ import (
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
+	"heraldlb.io/herald/internal/steering/preflight"
 )
 
 func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
@@ -38,14 +39,14 @@ func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
 	c.in("n1", func() error {
 		var unanswered conntrack.Unanswered
 		for _, want := range []int{1, 1, 0} {
-			open, err := conntrack.Load(table)
+			open, err := conntrack.Count(table)
 			if err != nil {
 				return err
 			}
 			all, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
 			waiting := slices.DeleteFunc(all, func(f *netlink.ConntrackFlow) bool { return f.Forward.DstPort != 81 })
-			if open.Connections != 6 || len(waiting) != want {
-				t.Errorf("%d connections are open and %v wait, want 6 and %d", open.Connections, waiting, want)
+			if open != 6 || len(waiting) != want {
+				t.Errorf("%d connections are open and %v wait, want 6 and %d", open, waiting, want)
 			}
 			if err := errors.Join(err, unanswered.Forget(table)); err != nil {
 				return err
@@ -85,8 +86,8 @@ func TestConnectionThatTheServerHasClosedCountsUntilTheClientKnows(t *testing.T)
 	_, server := c.bothEnds()
 	counts := func() (does bool) {
 		c.in("n1", func() error {
-			load, err := conntrack.Load(c.table("n1"))
-			does = load.Connections > 0
+			open, err := conntrack.Count(c.table("n1"))
+			does = open > 0
 			return err
 		})
 		return does
@@ -114,9 +115,9 @@ func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.in("n1", func() error {
-			open, err := conntrack.Load(c.table("n1"))
-			if open.Connections != step.want {
-				t.Errorf("%s has closed its direction, and %d connections are open, want %d", step.closes.LocalAddr(), open.Connections, step.want)
+			open, err := conntrack.Count(c.table("n1"))
+			if open != step.want {
+				t.Errorf("%s has closed its direction, and %d connections are open, want %d", step.closes.LocalAddr(), open, step.want)
 			}
 			return err
 		})
@@ -159,9 +160,9 @@ func TestUDPStaysOnItsNodeAndCountsOnceItLasts(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.in("n2", func() error {
-		load, err := conntrack.Load(c.table("n2"))
-		if !slices.Equal(load.Flows[vips[0]], []netip.Addr{pod}) {
-			t.Errorf("after one datagram without an answer, the pods with flows are %v", load.Flows)
+		found, err := preflight.Test(c.table("n2"), steering.Leaving{vips[0]: 0})
+		if !slices.Equal(found[vips[0]].Flows, []netip.Addr{pod}) {
+			t.Errorf("after one datagram without an answer, the findings are %v", found)
 		}
 		return err
 	})

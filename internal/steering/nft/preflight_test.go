@@ -2,13 +2,15 @@ package nft
 
 import (
 	"bufio"
+	"maps"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
+	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/preflight"
@@ -41,17 +43,34 @@ func (c *cluster) connectForwarded(to netip.Addr) *conn {
 	return &conn{Conn: raw, lines: bufio.NewReader(raw)}
 }
 
-// expectRewritten runs the preflight test on n1.
-func (c *cluster) expectRewritten(story string, want ...netip.Addr) {
+// allLeave asks for a test of all addresses.
+var allLeave = steering.Leaving{vips[0]: 0, vips[1]: 0}
+
+// expectStays runs the preflight test on n1, and checks that it keeps exactly some addresses there.
+func (c *cluster) expectStays(story, reason string, addrs ...netip.Addr) {
 	c.Helper()
-	var got []netip.Addr
-	c.in("n1", func() (err error) {
-		got, err = preflight.Rewritten(c.table("n1"), vips)
+	want := steering.Preflight{}
+	for _, addr := range addrs {
+		want[addr] = steering.Finding{Stays: reason}
+	}
+	c.in("n1", func() error {
+		got, err := preflight.Test(c.table("n1"), allLeave)
+		if !maps.EqualFunc(got, want, steering.Finding.Equal) {
+			c.Errorf("%s: the findings are %v, want %v", story, got, want)
+		}
 		return err
 	})
-	if !slices.Equal(got, want) {
-		c.Errorf("%s: the test fails for %v, want %v", story, got, want)
-	}
+}
+
+func (c *cluster) expectRewritten(story string, addrs ...netip.Addr) {
+	c.Helper()
+	c.expectStays(story, v1beta1.StaysPacketsRewritten, addrs...)
+}
+
+// firewall makes the switch drop some packets. It must track connections.
+func (c *cluster) firewall(drops string) {
+	c.Helper()
+	c.nft(lab.Switch, "table inet firewall { chain through { type filter hook forward priority 0; "+drops+" drop; }; }")
 }
 
 // expectNoTraces checks that no pod has answered a test packet, and that none counts as evidence against a client.
@@ -88,7 +107,7 @@ func TestPreflightFindsAForwardedConnectionAndHarmsNone(t *testing.T) {
 			all := append(direct, c.connectForwarded(forwarded))
 			c.alive("before the test", all)
 			c.expectRewritten("it translates one", forwarded)
-			c.nft(lab.Switch, "table inet firewall { chain through { type filter hook forward priority 0; ct state invalid drop; }; }")
+			c.firewall("ct state invalid")
 			c.expectRewritten("its firewall drops the other test packets", forwarded)
 			c.alive("after the tests", all)
 			c.expectNoTraces()
@@ -98,6 +117,72 @@ func TestPreflightFindsAForwardedConnectionAndHarmsNone(t *testing.T) {
 			c.expect("reset", "the test has predicted it", all[len(direct):])
 		})
 	}
+}
+
+func TestPreflightFindsOneForwardedConnectionAmongThousands(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers()
+	c.forwardsPort()
+	direct := c.connect(4200) // more than one group for each IP version
+	c.expectRewritten("all are direct")
+	for range 3 { // the order of the kernel's table is random
+		forwarded := c.connectForwarded(vips[0])
+		c.alive("before the test", []*conn{forwarded})
+		c.expectRewritten("one is forwarded", vips[0])
+		forwarded.Conn.(*net.TCPConn).SetLinger(0)
+		forwarded.Close()
+	}
+	c.alive("after the tests", direct)
+}
+
+func TestPreflightNeedsANeighborOnTheLink(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers()
+	c.forwardsPort()
+	table := c.table("n1")
+	test := func(neighbors []steering.Neighbors) (findings steering.Preflight, err error) {
+		table.Neighbors = neighbors
+		c.in("n1", func() error {
+			findings, err = preflight.Test(table, allLeave)
+			return nil
+		})
+		return findings, err
+	}
+	if _, err := test(nil); err != nil {
+		t.Errorf("without connections: %v", err)
+	}
+	c.alive("before the test", []*conn{c.connectForwarded(vips[1])})
+	if _, err := test(nil); err == nil {
+		t.Error("a connection passes although no neighbor was asked")
+	}
+	if _, err := test([]steering.Neighbors{{Subnet: bothSubnets[1], Nodes: []string{"n2"}, SteppedBack: 1}}); err == nil {
+		t.Error("a connection passes although no neighbor steers")
+	}
+	onlyIPv4 := []steering.Neighbors{{Subnet: bothSubnets[0], Nodes: []string{"n2"}}}
+	if findings, err := test(onlyIPv4); !findings.SawRewrite() {
+		t.Errorf("a neighbor without an IPv6 address shows %v: %v", findings, err)
+	}
+}
+
+func TestPreflightTellsHarmlessFirewallsFromHarmfulOnes(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers()
+	c.forwardsPort()
+	direct := c.connect(4)
+	c.firewall("ct state invalid")
+	c.expectStays("the firewall checks sequence numbers", "")
+	c.owned("n2")
+	c.alive("after a move", direct)
+	c.owned("n1")
+
+	forwarded := []*conn{c.connectForwarded(vips[0]), c.connectForwarded(vips[1])}
+	c.firewall("ct state new tcp flags != syn")
+	c.probesReturn("although it drops connections whose start it has not seen", "n1")
+	c.expectStays("it drops these too", v1beta1.StaysUntested, vips...)
+	c.alive("after the test", append(direct, forwarded...))
 }
 
 func TestPreflightChangesNoReturnPath(t *testing.T) {
@@ -113,7 +198,7 @@ func TestPreflightChangesNoReturnPath(t *testing.T) {
 	table := c.table("n1", steering.Set{})
 	table.Neighbors = []steering.Neighbors{{Subnet: steering.Subnet{Interface: "eth0", IPv4: true}, Nodes: []string{"n2"}}}
 	c.in("n1", func() error {
-		_, err := preflight.Rewritten(table, vips)
+		_, err := preflight.Test(table, allLeave)
 		return err
 	})
 	for _, node := range []string{"n1", "n2"} {

@@ -1,5 +1,5 @@
-// Package preflight tests whether other nodes could pass on the TCP connections of this node, before an address leaves it by choice.
-// It must never affect a connection. It needs CAP_NET_ADMIN and CAP_NET_RAW.
+// Package preflight tests the traffic of an address before it leaves this node by choice: which pods have flows, and whether other
+// nodes could pass on the TCP connections. It must never affect a connection. It needs CAP_NET_ADMIN and CAP_NET_RAW.
 //
 // A host of virtual machines changes the source port of a packet between nodes only if it has translated this very connection. So
 // a test packet has the addresses and ports of a real one. It takes the way of a search, and the rules drop it when it is back:
@@ -8,126 +8,85 @@
 package preflight
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"math/rand/v2"
 	"net/netip"
-	"time"
+	"slices"
 
-	"heraldlb.io/herald/internal/sockets"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
-	"heraldlb.io/herald/internal/steering/rules"
 )
 
-const (
-	// maxConnections is how many connections are tested, shared among the addresses. Each address gets at least one.
-	maxConnections = 1000
-	// batchSize packets fit into the receive buffer of a socket. One batch is sent in each tick.
-	batchSize = 50
-	tick      = time.Millisecond
-	// rounds is how often a packet is sent. One can be lost.
-	rounds = 2
-	// answerTime is the longest wait after a round. Only kernels handle the packets, so they usually return within a tick.
-	answerTime = 100 * time.Millisecond
-)
+// groupSize connections are tested together. It limits the memory, whatever the size of the kernel's table.
+const groupSize = 2000
 
-// Rewritten returns those of some addresses that have a connection whose packets the network changes between nodes.
-//
-// A lost test packet shows nothing. A firewall that knows the connection drops it for its sequence number, and passes the real ones.
-func Rewritten(t steering.Table, addrs []netip.Addr) (out []netip.Addr, err error) {
-	connections, err := conntrack.Sample(addrs, max(maxConnections/len(addrs), 1))
-	if err != nil {
-		return nil, err
+// errAlone is the error for connections that no neighbor can help to test.
+var errAlone = errors.New("no other node can return test packets: check with heraldctl speakers that the others steer")
+
+// Test returns the findings for those addresses that have any, without revisions. After an error, they are incomplete.
+func Test(t steering.Table, leaving steering.Leaving) (steering.Preflight, error) {
+	s := survey{table: t, findings: steering.Preflight{}, groups: map[bool][]connection{}}
+	err := conntrack.Traffic(leaving, s.addConnection, s.addFlow)
+	for v4 := range s.groups {
+		s.testGroup(v4)
 	}
-	for _, n := range t.Neighbors {
-		changed, testErr := testSubnet(t, n, connections)
-		if out = append(out, changed...); testErr != nil {
-			err = errors.Join(err, fmt.Errorf("test packets on %s: %w", n.Interface, testErr))
-		}
-	}
-	return out, err
+	return s.findings, errors.Join(err, s.err)
 }
 
-// trial is the test of some connections on one subnet.
-type trial struct {
-	*wire
-	waiting map[uint32]question // by sequence number. These are random, so that no other host can answer
-	changed []netip.Addr
+// survey collects the findings while the kernel lists its table.
+type survey struct {
+	table    steering.Table
+	findings steering.Preflight
+	groups   map[bool][]connection // that are still to be tested, by whether they use IPv4
+	err      error                 // no further connection is added after one
 }
 
-// question is a test packet to one neighbor.
-type question struct {
-	sockets.Segment
-	neighbor steering.Peer
+func (s *survey) addFlow(service, pod netip.Addr) {
+	f := s.findings[service]
+	if at, isKnown := slices.BinarySearchFunc(f.Flows, pod, netip.Addr.Compare); !isKnown {
+		f.Flows = slices.Insert(f.Flows, at, pod)
+		s.findings[service] = f
+	}
 }
 
-func testSubnet(t steering.Table, n steering.Neighbors, connections []conntrack.Connection) (changed []netip.Addr, err error) {
-	tr := trial{waiting: questions(t.PeersOf(n), n.IPv4, connections)}
-	if len(tr.waiting) == 0 {
-		return nil, nil
+func (s *survey) addConnection(client, service netip.AddrPort) {
+	if s.err != nil || s.findings[service.Addr()].Stays != "" {
+		return
 	}
-	if tr.wire, err = openWire(n.Subnet); err != nil {
-		return nil, err
+	v4 := service.Addr().Is4()
+	if s.groups[v4] = append(s.groups[v4], connection{client, service}); len(s.groups[v4]) == groupSize {
+		s.testGroup(v4)
 	}
-	defer tr.close()
-	for range rounds {
-		if err := tr.round(); err != nil {
-			return tr.changed, err
-		}
-	}
-	return tr.changed, nil
 }
 
-// questions returns a test packet for each neighbor and each connection of an IP version.
-func questions(neighbors []steering.Peer, v4 bool, connections []conntrack.Connection) map[uint32]question {
-	out := map[uint32]question{}
-	for _, c := range connections {
-		if c.Service.Addr().Is4() != v4 {
-			continue
+// testGroup tests the connections of an IP version that wait.
+func (s *survey) testGroup(v4 bool) {
+	group, links := s.groups[v4], neighborsFor(s.table, v4)
+	delete(s.groups, v4)
+	if len(links) == 0 {
+		s.err = errAlone
+	}
+	for _, n := range links {
+		stays, err := testSubnet(steering.Subnet{Interface: n.Interface, IPv4: v4}, s.table.SteeringPeers(n), group)
+		if err != nil {
+			s.err = fmt.Errorf("test packets on %s: %w", n.Interface, err)
 		}
-		s := sockets.Segment{From: c.Client, To: c.Service, Flags: sockets.ACK, Ack: rules.PreflightAck, TTL: rules.ProbeTTL}
-		for _, neighbor := range neighbors {
-			s.Seq = rand.Uint32()
-			out[s.Seq] = question{s, neighbor}
+		for addr, reason := range stays {
+			f := s.findings[addr]
+			f.Stays = cmp.Or(f.Stays, reason)
+			s.findings[addr] = f
 		}
 	}
-	return out
 }
 
-// round sends the packets that have not come back, and waits for them.
-func (tr *trial) round() error {
-	sent := 0
-	for _, q := range tr.waiting {
-		tr.send(q.Segment, q.neighbor.MAC)
-		if sent++; sent%batchSize == 0 {
-			if err := tr.listen(); err != nil {
-				return err
-			}
-		}
+// neighborsFor returns the neighbors to ask for an IP version. If the nodes have no addresses of this version, they still pass on
+// its packets.
+func neighborsFor(t steering.Table, v4 bool) []steering.Neighbors {
+	all := slices.DeleteFunc(slices.Clone(t.Neighbors), func(n steering.Neighbors) bool { return len(t.SteeringPeers(n)) == 0 })
+	same := slices.DeleteFunc(slices.Clone(all), func(n steering.Neighbors) bool { return n.IPv4 != v4 })
+	if len(same) == 0 {
+		return all
 	}
-	for end := time.Now().Add(answerTime); len(tr.waiting) > 0 && time.Now().Before(end); {
-		if err := tr.listen(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// listen waits for a tick, and compares the packets that have come back with those that were sent.
-func (tr *trial) listen() error {
-	time.Sleep(tick)
-	return tr.receive(2*batchSize, func(back sockets.Segment) {
-		if q, isOurs := tr.waiting[back.Seq]; isOurs && back.From != q.From {
-			tr.fail(q.To.Addr())
-		}
-		delete(tr.waiting, back.Seq)
-	})
-}
-
-// fail ends the test of an address. One changed connection is enough to keep it on this node.
-func (tr *trial) fail(addr netip.Addr) {
-	tr.changed = append(tr.changed, addr)
-	maps.DeleteFunc(tr.waiting, func(_ uint32, q question) bool { return q.To.Addr() == addr })
+	return same
 }

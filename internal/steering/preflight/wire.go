@@ -49,4 +49,5 @@ func (w *wire) receive(limit int, each func(sockets.Segment)) error {
 	return sockets.ReceiveSegments(w.conn, limit, func(s sockets.Segment, _ *unix.SockaddrLinklayer) { each(s) })
 }
 
-func (w *wire) close() { w.conn.Close() }
+// close does not wait. The kernel needs some 10 ms to close a packet socket, and a move waits for the test.
+func (w *wire) close() { go w.conn.Close() }

@@ -60,9 +60,9 @@ func All(t steering.Table) (done steering.Resets, err error) {
 }
 
 // Left returns how many connections All would reset.
-func Left(t steering.Table) (steering.Load, error) {
+func Left(t steering.Table) (int, error) {
 	all, err := kept(t, anyPod)
-	return steering.Load{Connections: len(all)}, err
+	return len(all), err
 }
 
 func anyPod(netip.Addr, steering.Pods) bool { return true }

@@ -217,8 +217,7 @@ func TestConnectionsEndOnlyWhenTheirPodIsGone(t *testing.T) {
 		table := s.table(steering.Pods{Listed: step.listed})
 		s.in(node, func() error {
 			done, again, err := Orphans(table)
-			load, notCounted := conntrack.Load(table)
-			left := load.Connections
+			left, notCounted := conntrack.Count(table)
 			if left != step.left || done.Sent != len(conns)-left || again != step.again {
 				t.Errorf("%s: %d connections are left, the resets are %+v, and more may follow: %t", step.story, left, done, again)
 			}
@@ -248,8 +247,8 @@ func TestUserCanResetAllKeptConnections(t *testing.T) {
 		before, errBefore := Left(table)
 		_, err := All(table)
 		after, errAfter := Left(table)
-		if before.Connections != len(conns) || after.Connections != 0 {
-			t.Errorf("%d connections are left of %d", after.Connections, before.Connections)
+		if before != len(conns) || after != 0 {
+			t.Errorf("%d connections are left of %d", after, before)
 		}
 		return errors.Join(errBefore, err, errAfter)
 	})
