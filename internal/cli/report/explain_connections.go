@@ -73,7 +73,7 @@ var whyItStays = map[string]string{
 	v1beta1.StaysPodNotReady:      "it waits for up to a minute for a pod there that is not ready",
 	v1beta1.StaysMovedOften:       "it has moved five times in five minutes",
 	v1beta1.StaysNoSharedSubnet:   "a move would break connections, because the nodes share no subnet",
-	v1beta1.StaysUntested:         "a move might break connections: test packets do not come back. Check firewalls between the nodes, and its steering container's log",
+	v1beta1.StaysUntested:         "a move might break connections, because test packets get no answer. Check firewalls between the nodes, and the log of the steering container",
 	v1beta1.StaysPacketsRewritten: "a move would break connections, because the network changes packets between nodes",
 }
 
@@ -141,12 +141,13 @@ func (e *explainer) withoutForwarding(scene planner.Scene, o planner.Outlook, sv
 	onlyOwnerServes := !o.AllNodes && len(o.BGP) == 0
 	_, reason := e.stays(o.Addr)
 	mayMove := reason == "" || reason == v1beta1.StaysPinned
+	cannotPassOn := slices.Contains([]string{v1beta1.StaysPacketsRewritten, v1beta1.StaysUntested, v1beta1.StaysNoSharedSubnet}, reason)
 	switch others := difference(pods, eligible); {
 	case len(others) > 0:
 		return "run the pods on nodes that can announce the address, and not on " + text.First(others, 5)
 	case len(o.Services) > 1:
 		return "give the Service an address of its own, or run the pods of all Services at this address on one node"
-	case !allSteer || reason == v1beta1.StaysPacketsRewritten || reason == v1beta1.StaysNoSharedSubnet:
+	case !allSteer || cannotPassOn:
 		return local
 	case mayMove && onlyOwnerServes && len(pods) == 1 && o.FollowsPods && scene.Stays(o.Addr, pods[0]) == election.Fit:
 		return fmt.Sprintf("run heraldctl move %s --to %s", o.Addr, pods[0])
