@@ -83,6 +83,7 @@ const (
 	flagSawRewrite   = 1 << 2
 	flagFlushed      = 1 << 3
 	flagMisplaced    = 1 << 4 // the addresses follow
+	flagTestedFor    = 1 << 5 // the hash follows
 )
 
 const (
@@ -106,6 +107,7 @@ const (
 //   - unless it is empty, the filter of the addresses with lingering connections
 //   - further flags
 //   - unless there are none, the number of misplaced addresses, and these in the format of the held ones
+//   - unless it is 0, the hash of the cordons for which it has tested its connections (4 bytes)
 func (m meta) encode(limit int) []byte {
 	version := m.version[:min(len(m.version), maxVersion)]
 	tail := append([]byte{byte(len(version))}, version...)
@@ -163,6 +165,9 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 		all = append(all, m.Lingering[:]...)
 	}
 	all = m.appendMisplaced(append(all, m.furtherFlags()))
+	if m.TestedFor != 0 {
+		all = binary.BigEndian.AppendUint32(all, m.TestedFor)
+	}
 	if len(all) > limit {
 		b[1] |= flagExcerpt
 		return b
@@ -211,7 +216,8 @@ func (m meta) moreFlags() byte {
 
 func (m meta) furtherFlags() byte {
 	return flag(m.Outdated, flagOutdated) | flag(m.NoReturnPath, flagNoReturnPath) |
-		flag(m.SawRewrite, flagSawRewrite) | flag(m.Flushed, flagFlushed) | flag(len(m.Misplaced) > 0, flagMisplaced)
+		flag(m.SawRewrite, flagSawRewrite) | flag(m.Flushed, flagFlushed) |
+		flag(len(m.Misplaced) > 0, flagMisplaced) | flag(m.TestedFor != 0, flagTestedFor)
 }
 
 func flag(set bool, bit byte) byte {
@@ -317,6 +323,9 @@ func decode(b []byte) (meta, error) {
 			if flags&flagMisplaced != 0 {
 				addrs := r.addresses(int(r.byte()))
 				m.Misplaced = addrs[:min(len(addrs), network.MaxMisplaced)]
+			}
+			if flags&flagTestedFor != 0 {
+				m.TestedFor = uint32(r.uint(4))
 			}
 		}
 	}

@@ -26,6 +26,8 @@ func TestHealthEncoding(t *testing.T) {
 		{NoReturnPath: true},
 		{SawRewrite: true},
 		{Flushed: true},
+		{TestedFor: 0x12345678},
+		{TestedFor: 1, Misplaced: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
 		{Misplaced: []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.9"), netip.MustParseAddr("2001:db8::1")}},
 		{Outdated: true, Lingering: network.AddressFilter{1}},
 		{Rules: network.PassingRules},

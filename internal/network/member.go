@@ -99,6 +99,10 @@ type Health struct {
 	// Only the first MaxMisplaced are sent.
 	Misplaced []netip.Addr
 
+	// TestedFor is a hash of the names of the cordoned nodes, if the member's connections have since passed the test before a move.
+	// Otherwise, it is 0. It is for BGP, where a cordon makes routers redistribute the connections of all nodes.
+	TestedFor uint32
+
 	// Reached are nodes through which this member has reached a Service although they report that their service path is down; sorted. A node that has
 	// just started reports that until somebody has reached it.
 	Reached []string
@@ -140,5 +144,5 @@ func (h Health) Equal(o Health) bool {
 		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules &&
 		h.SteppedBack == o.SteppedBack && h.Echoes == o.Echoes && h.Impaired == o.Impaired && h.Outdated == o.Outdated &&
 		h.NoReturnPath == o.NoReturnPath && h.SawRewrite == o.SawRewrite && h.Flushed == o.Flushed &&
-		slices.Equal(h.Misplaced, o.Misplaced)
+		slices.Equal(h.Misplaced, o.Misplaced) && h.TestedFor == o.TestedFor
 }

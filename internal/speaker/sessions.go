@@ -40,9 +40,10 @@ func peerOnLink(s bgp.Session, i network.Interface) bool {
 	return !s.OnNode && (s.Address.Zone() == i.Name || subnetWith(i, s.Address).IsValid())
 }
 
-// addHealth reports whether this node has BGP peers, but no session.
+// addHealth reports whether this node has BGP peers, but no session, and for which cordons it has tested its connections.
 func (b *bgpPart) addHealth(h *gossip.Health) {
 	h.Unheard = len(b.sessions)+len(b.waiting) > 0 && len(b.published.sessions) == 0
+	h.TestedFor = b.routes.TestedFor()
 }
 
 func (b *bgpPart) addStatus(s *v1beta1.SpeakerStatus) {

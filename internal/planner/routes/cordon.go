@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"hash/crc32"
 	"maps"
 	"net/netip"
 	"slices"
@@ -11,12 +12,13 @@ import (
 
 // This file decides for which addresses a cordoned node asks routers to prefer other nodes. At its shutdown, the network may stop
 // before the speaker can withdraw the routes. Routers then redistribute the traffic of all nodes, so all of it must survive that.
+// Therefore each node tests its connections once after a cordon, and reports that they have passed.
 
 // SetEntries sets the interfaces on which this node gets requests and can pass them on. It must be called before each Update
 // while this node is cordoned.
 func (r *Planner) SetEntries(names []string) {
-	if steers := r.allSteerOn(names); steers != r.allSteer {
-		r.allSteer = steers
+	if survives := r.allSteerOn(names) && r.allHaveTested(); survives != r.survives {
+		r.survives = survives
 		maps.Copy(r.pending, r.compared)
 	}
 }
@@ -38,33 +40,79 @@ func (r *Planner) allSteerOn(names []string) bool {
 // updateYields updates whether routers are to prefer other nodes for an address. That goes on if steering fails later, because the
 // way back would redistribute the traffic too.
 func (r *Planner) updateYields(addr netip.Addr) {
-	delete(r.waiting, addr)
-	switch found, isTested := r.preflight[addr]; {
+	switch {
 	case !r.hasBetterNode(addr):
 		delete(r.yields, addr)
-	case r.yields[addr] || !r.allSteer || !r.cluster.SurvivesMoves(addr):
-	case isTested && found.Stays == "":
+	case r.survives && r.cluster.SurvivesMoves(addr):
 		r.yields[addr] = true
-	default:
-		r.waiting[addr] = struct{}{}
 	}
 }
 
-// WantsPreflight returns the addresses for which routers are to prefer other nodes as soon as SetPreflight allows it.
+// updateCordons asks for a new test when the set of cordoned nodes changes.
+func (r *Planner) updateCordons() {
+	var cordons uint32
+	for name, n := range r.cluster.Nodes {
+		if n.Cordoned {
+			cordons += crc32.ChecksumIEEE([]byte(name))
+		}
+	}
+	if cordons != r.cordons {
+		r.cordons, r.tested = cordons, false
+	}
+}
+
+// awaitsTest reports whether cordoned nodes can use a test of this node's connections.
+func (r *Planner) awaitsTest() bool {
+	self := r.cluster.Self
+	return r.cordons != 0 && !r.tested && r.cluster.Members[self].Health.Steers && r.cluster.HasPeer(self)
+}
+
+// WantsPreflight returns the addresses whose connections to this node are to be tested, because routers may redistribute them.
 func (r *Planner) WantsPreflight() steering.Leaving {
 	leaving := steering.Leaving{}
-	for addr := range r.waiting {
-		leaving[addr] = 0
+	if !r.awaitsTest() {
+		return leaving
+	}
+	for addr := range r.announced {
+		if r.cluster.SurvivesMoves(addr) {
+			leaving[addr] = 0
+		}
 	}
 	return leaving
 }
 
-// SetPreflight sets what the test of this node's connections to these addresses has shown.
-func (r *Planner) SetPreflight(findings steering.Preflight) {
-	if !maps.EqualFunc(r.preflight, findings, steering.Finding.Equal) {
-		r.preflight = findings
-		maps.Copy(r.pending, r.waiting)
+// SetPreflight sets what these tests have shown.
+func (r *Planner) SetPreflight(findings steering.Preflight) { r.findings = findings }
+
+// updateTested notes when all these addresses have passed.
+func (r *Planner) updateTested() {
+	if !r.awaitsTest() {
+		return
 	}
+	for addr := range r.WantsPreflight() {
+		if found, isTested := r.findings[addr]; !isTested || found.Stays != "" {
+			return
+		}
+	}
+	r.tested = true
+}
+
+// TestedFor returns this node's value of network.Health.TestedFor.
+func (r *Planner) TestedFor() uint32 {
+	if !r.tested {
+		return 0
+	}
+	return r.cordons
+}
+
+// allHaveTested reports whether all nodes with routers, including this one, have passed their test for the current cordons.
+func (r *Planner) allHaveTested() bool {
+	for name, m := range r.cluster.Members {
+		if r.cluster.HasPeer(name) && m.Health.TestedFor != r.cordons {
+			return false
+		}
+	}
+	return true
 }
 
 // hasBetterNode reports whether this node announces an address while it is cordoned, and a node without faults does too.

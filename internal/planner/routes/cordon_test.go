@@ -21,6 +21,7 @@ type rack struct {
 	members []network.Member
 	shop    *corev1.Service
 	found   steering.Finding // by the test of the connections of n1
+	n2Fails bool             // its test
 }
 
 func newRack(t *testing.T) *rack {
@@ -41,17 +42,21 @@ func (r *rack) isAvoided(cordoned ...string) bool {
 	n1, n2 := readyNode("n1"), readyNode("n2")
 	n1.Spec.Unschedulable, n2.Spec.Unschedulable = slices.Contains(cordoned, "n1"), slices.Contains(cordoned, "n2")
 	r.SetNodes(nodeFacts(n1, n2))
-	r.SetMembers(r.members)
 	r.SetService(key("shop"), clustertest.WithPods(r.shop, "a@n1", "b@n2"))
-	r.Changed(r.State.Update(epoch))
-	r.SetEntries([]string{"eth0"})
-	r.Planner.Update(epoch)
-	findings := steering.Preflight{}
-	for addr := range r.WantsPreflight() {
-		findings[addr] = r.found
+	for range 3 { // the request for a test, its result, and the reports
+		r.SetMembers(r.members)
+		r.Changed(r.State.Update(epoch))
+		r.SetEntries([]string{"eth0"})
+		r.Planner.Update(epoch)
+		findings := steering.Preflight{}
+		for addr := range r.WantsPreflight() {
+			findings[addr] = r.found
+		}
+		r.SetPreflight(findings)
+		if r.members[0].Health.TestedFor = r.TestedFor(); !r.n2Fails {
+			r.members[1].Health.TestedFor = r.cordons
+		}
 	}
-	r.SetPreflight(findings)
-	r.Planner.Update(epoch)
 	return r.Routes()[netip.MustParsePrefix("192.0.2.1/32")][0].Equal(network.Route{}.Leaving())
 }
 
@@ -68,15 +73,41 @@ func TestRoutersPreferOtherNodesToACordonedOne(t *testing.T) {
 	}
 }
 
+func TestEachNodeTestsItsConnectionsOnceForACordon(t *testing.T) {
+	r := newRack(t)
+	expect := func(story string, tests, reports bool) {
+		t.Helper()
+		if leaving := r.WantsPreflight(); len(leaving) > 0 != tests || r.TestedFor() != 0 != reports {
+			t.Errorf("%s: n1 tests %v, and reports %d", story, leaving, r.TestedFor())
+		}
+	}
+	expect("no node is cordoned", false, false)
+	r.found.Stays = v1beta1.StaysPacketsRewritten
+	r.isAvoided("n2")
+	expect("n2 is, and n1 has a forwarded connection", true, false)
+	r.found.Stays = ""
+	r.isAvoided("n2")
+	expect("it has ended", false, true)
+	r.isAvoided()
+	r.found.Stays = v1beta1.StaysPacketsRewritten
+	r.isAvoided("n2")
+	expect("n2 is cordoned again, and there is a new one", true, false)
+}
+
 func TestCordonChangesNoRouteIfTrafficWouldSuffer(t *testing.T) {
 	for story, prepare := range map[string]func(*rack){
-		"UDP":                   func(r *rack) { r.shop.Spec.Ports = []corev1.ServicePort{{Port: 53, Protocol: "UDP"}} },
-		"session affinity":      func(r *rack) { r.shop.Spec.SessionAffinity = "ClientIP" },
-		"n2 does not steer":     func(r *rack) { r.members[1].Health.Steers = false },
-		"n2 has no session":     func(r *rack) { r.members[1].Health.Unheard = true },
-		"packets are rewritten": func(r *rack) { r.members[1].Health.SawRewrite = true },
-		"a port is forwarded":   func(r *rack) { r.found.Stays = v1beta1.StaysPacketsRewritten },
-		"the test cannot run":   func(r *rack) { r.found.Stays = v1beta1.StaysUntested },
+		"UDP":                    func(r *rack) { r.shop.Spec.Ports = []corev1.ServicePort{{Port: 53, Protocol: "UDP"}} },
+		"session affinity":       func(r *rack) { r.shop.Spec.SessionAffinity = "ClientIP" },
+		"n2 does not steer":      func(r *rack) { r.members[1].Health.Steers = false },
+		"n2 has no session":      func(r *rack) { r.members[1].Health.Unheard = true },
+		"packets are rewritten":  func(r *rack) { r.members[1].Health.SawRewrite = true },
+		"a port is forwarded":    func(r *rack) { r.found.Stays = v1beta1.StaysPacketsRewritten },
+		"one is forwarded to n2": func(r *rack) { r.n2Fails = true },
+		"n2 has passed only for another cordon": func(r *rack) {
+			r.isAvoided("n2")
+			r.n2Fails = true
+		},
+		"the test cannot run": func(r *rack) { r.found.Stays = v1beta1.StaysUntested },
 		"n2 is in another rack": func(r *rack) {
 			r.members[1].Health.Interfaces = []network.Interface{plannertest.On("eth0", "203.0.113.0/24")}
 		},

@@ -38,10 +38,11 @@ type Planner struct {
 	compared    map[netip.Addr]struct{}                  // addresses whose announcement depends on other nodes
 	results     map[string]election.Result               // see judge; cleared when nodes, members or the configuration change
 
-	allSteer  bool                    // see SetEntries
-	yields    map[netip.Addr]bool     // addresses for which routers are to prefer other nodes
-	waiting   map[netip.Addr]struct{} // see WantsPreflight
-	preflight steering.Preflight
+	survives bool                // traffic would survive a redistribution, see SetEntries
+	yields   map[netip.Addr]bool // addresses for which routers are to prefer other nodes
+	cordons  uint32              // a hash of the names of the cordoned nodes; 0 if there are none
+	tested   bool                // this node's connections have passed their test since then
+	findings steering.Preflight
 
 	unreported map[netip.Addr]struct{} // see TakeUnreported
 }
@@ -64,7 +65,6 @@ func New(cluster *cluster.State) *Planner {
 		compared:    map[netip.Addr]struct{}{},
 		results:     map[string]election.Result{},
 		yields:      map[netip.Addr]bool{},
-		waiting:     map[netip.Addr]struct{}{},
 		unreported:  map[netip.Addr]struct{}{},
 	}
 }
@@ -93,6 +93,7 @@ func (r *Planner) Changed(c cluster.Changes) {
 		return
 	}
 	clear(r.results)
+	r.updateCordons()
 	r.allPrefixes = r.allPrefixes || c.Config
 	if _, self := c.Nodes[r.cluster.Self]; !self && !c.Config {
 		maps.Copy(r.pending, r.compared)
@@ -135,6 +136,7 @@ func (r *Planner) Update(now time.Time) map[netip.Prefix][]network.Route {
 		r.updateYields(addr)
 	}
 	clear(r.pending)
+	r.updateTested()
 	if r.allPrefixes {
 		for prefix := range r.prefixes {
 			dirty[prefix] = struct{}{}
