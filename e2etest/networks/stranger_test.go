@@ -53,11 +53,9 @@ func TestTheGatewaysAddressStaysItsOwn(t *testing.T) {
 		w.check(leaves(n))
 	}
 
-	i := slices.IndexFunc(nodes, func(n string) bool { return s.shows(t.Context(), n, "herald_layer2_conflicts 0") != nil })
-	if i < 0 {
-		t.Fatal("no node reports a conflict any more")
-	}
-	holder := nodes[i]
+	// The only node without a drain has all addresses. It announces the others first, and then probes for those of the gateway.
+	holder := nodes[0]
+	wait.Within(t, patience, func(ctx context.Context) error { return s.shows(ctx, holder, "herald_layer2_conflicts 2") })
 	w = s.watch().waitForReplies()
 	if err := s.Cut(t.Context(), holder); err != nil {
 		t.Fatal(err)
