@@ -1,6 +1,5 @@
 // Package preflight tests the traffic of an address before it leaves this node by choice: which pods have flows, and whether other
-// nodes could pass on the TCP connections. It must never affect a connection. It needs
-// CAP_NET_ADMIN and CAP_NET_RAW.
+// nodes could pass on the TCP connections. It must never affect a connection. It needs CAP_NET_ADMIN and CAP_NET_RAW.
 //
 // A host of virtual machines changes the source port of a packet between nodes only if it has translated this very connection. So
 // a test packet has the addresses and ports of a real one. It takes the way of a search, and the rules drop it when it is back:

@@ -77,7 +77,10 @@ func testSubnet(s steering.Subnet, neighbors []steering.Peer, connections []conn
 func (tr *trial) round(from func(connection) netip.AddrPort) error {
 	sent := 0
 	for seq, q := range tr.waiting {
-		s := sockets.Segment{From: from(q.connection), To: q.service, Seq: seq, Ack: rules.PreflightAck, Flags: sockets.ACK, TTL: rules.ProbeTTL}
+		s := sockets.Segment{
+			From: from(q.connection), To: q.service,
+			Seq: seq, Ack: rules.PreflightAck, Flags: sockets.ACK, TTL: rules.ProbeTTL,
+		}
 		tr.send(s, q.neighbor.MAC)
 		if sent++; sent%batchSize == 0 {
 			if err := tr.listen(); err != nil {
