@@ -101,13 +101,19 @@ func TestCordonAndDrainLeaveNothingToTheShutdown(t *testing.T) {
 	defer held.Stop()
 
 	defer patchNode(t, "n1", `{"metadata": {"annotations": {"heraldlb.io/drain": null}}, "spec": {"unschedulable": false}}`)
-	patchNode(t, "n1", `{"spec": {"unschedulable": true}}`)
-	waitForNextHops(t, address, cluster.Nodes()[1:]...)
+	cordon := func() {
+		patchNode(t, "n1", `{"spec": {"unschedulable": true}}`)
+		waitForNextHops(t, address, cluster.Nodes()[1:]...)
+	}
+	cordon()
+	patchNode(t, "n1", `{"spec": {"unschedulable": false}}`)
+	waitForNextHops(t, address, cluster.Nodes()...)
+	cordon()
 	ctl := heraldctl(t)
 	ctl.expect(t, 0, "drain n1 --wait --ignore-connections", "no longer announces")
 	ctl.expect(t, 3, "drain n1 --wait --timeout 1s", "use --reset-connections")
 	if breaks := held.Report().Breaks; len(breaks) > 0 {
-		t.Fatalf("the cordon and the drain have ended %d connections", len(breaks))
+		t.Fatalf("the cordons and the drain have ended %d connections", len(breaks))
 	}
 
 	out, code := ctl(t, "drain", "n1", "--reset-connections", "--timeout", "1s")

@@ -83,7 +83,9 @@ const (
 	flagSawRewrite   = 1 << 2
 	flagFlushed      = 1 << 3
 	flagMisplaced    = 1 << 4 // the addresses follow
-	flagTestedFor    = 1 << 5 // the hash follows
+	flagWantsTest    = 1 << 5
+	flagPassedTest   = 1 << 6
+	flagFailedTest   = 1 << 7
 )
 
 const (
@@ -107,7 +109,6 @@ const (
 //   - unless it is empty, the filter of the addresses with lingering connections
 //   - further flags
 //   - unless there are none, the number of misplaced addresses, and these in the format of the held ones
-//   - unless it is 0, the hash of the cordons for which it has tested its connections (4 bytes)
 func (m meta) encode(limit int) []byte {
 	version := m.version[:min(len(m.version), maxVersion)]
 	tail := append([]byte{byte(len(version))}, version...)
@@ -165,9 +166,6 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 		all = append(all, m.Lingering[:]...)
 	}
 	all = m.appendMisplaced(append(all, m.furtherFlags()))
-	if m.TestedFor != 0 {
-		all = binary.BigEndian.AppendUint32(all, m.TestedFor)
-	}
 	if len(all) > limit {
 		b[1] |= flagExcerpt
 		return b
@@ -217,7 +215,8 @@ func (m meta) moreFlags() byte {
 func (m meta) furtherFlags() byte {
 	return flag(m.Outdated, flagOutdated) | flag(m.NoReturnPath, flagNoReturnPath) |
 		flag(m.SawRewrite, flagSawRewrite) | flag(m.Flushed, flagFlushed) |
-		flag(len(m.Misplaced) > 0, flagMisplaced) | flag(m.TestedFor != 0, flagTestedFor)
+		flag(len(m.Misplaced) > 0, flagMisplaced) | flag(m.WantsTest, flagWantsTest) |
+		flag(m.Test == network.Passed, flagPassedTest) | flag(m.Test == network.Failed, flagFailedTest)
 }
 
 func flag(set bool, bit byte) byte {
@@ -320,12 +319,16 @@ func decode(b []byte) (meta, error) {
 			flags := r.byte()
 			m.Outdated, m.NoReturnPath = flags&flagOutdated != 0, flags&flagNoReturnPath != 0
 			m.SawRewrite, m.Flushed = flags&flagSawRewrite != 0, flags&flagFlushed != 0
+			m.WantsTest = flags&flagWantsTest != 0
+			switch {
+			case flags&flagFailedTest != 0:
+				m.Test = network.Failed
+			case flags&flagPassedTest != 0:
+				m.Test = network.Passed
+			}
 			if flags&flagMisplaced != 0 {
 				addrs := r.addresses(int(r.byte()))
 				m.Misplaced = addrs[:min(len(addrs), network.MaxMisplaced)]
-			}
-			if flags&flagTestedFor != 0 {
-				m.TestedFor = uint32(r.uint(4))
 			}
 		}
 	}

@@ -99,9 +99,12 @@ type Health struct {
 	// Only the first MaxMisplaced are sent.
 	Misplaced []netip.Addr
 
-	// TestedFor is a hash of the names of the cordoned nodes, if the member's connections have since passed the test before a move.
-	// Otherwise, it is 0. It is for BGP, where a cordon makes routers redistribute the connections of all nodes.
-	TestedFor uint32
+	// WantsTest: the member would make routers redistribute the connections of all nodes, because a cordon has begun or ended.
+	// All members with BGP peers are to test theirs.
+	WantsTest bool
+
+	// Test is the result of the last such test on this member, while it is testing.
+	Test TestResult
 
 	// Reached are nodes through which this member has reached a Service although they report that their service path is down; sorted. A node that has
 	// just started reports that until somebody has reached it.
@@ -117,6 +120,16 @@ type Health struct {
 
 // MaxMisplaced limits Health.Misplaced, so that a health usually fits into one packet. Further addresses follow when these have moved.
 const MaxMisplaced = 64
+
+// TestResult says whether the connections of a node would survive a redistribution.
+type TestResult int
+
+// The values of TestResult.
+const (
+	NoResult TestResult = iota
+	Passed
+	Failed
+)
 
 // Families is a set of IP families.
 type Families struct{ IPv4, IPv6 bool }
@@ -144,5 +157,5 @@ func (h Health) Equal(o Health) bool {
 		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules &&
 		h.SteppedBack == o.SteppedBack && h.Echoes == o.Echoes && h.Impaired == o.Impaired && h.Outdated == o.Outdated &&
 		h.NoReturnPath == o.NoReturnPath && h.SawRewrite == o.SawRewrite && h.Flushed == o.Flushed &&
-		slices.Equal(h.Misplaced, o.Misplaced) && h.TestedFor == o.TestedFor
+		slices.Equal(h.Misplaced, o.Misplaced) && h.WantsTest == o.WantsTest && h.Test == o.Test
 }

@@ -53,7 +53,11 @@ func (s *shared) announcements(addr netip.Addr, conflicts []layer2.Conflict, ses
 	}
 	if s.routes.Announces(addr) {
 		served, _ := s.state.Divide(s.node, addr, holders)
-		report(served, v1beta1.Announcement{Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolBGP, Peers: s.routes.Receivers(addr, sessions)})
+		a := v1beta1.Announcement{Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolBGP, Peers: s.routes.Receivers(addr, sessions)}
+		if s.routes.IsStillAvoided(addr) {
+			a.Stays = v1beta1.StaysAvoided
+		}
+		report(served, a)
 	}
 	return out
 }

@@ -80,7 +80,7 @@ func (b *bgpPart) update(c *changes) time.Time {
 		}
 		b.routes.SetPeers(names)
 	}
-	if b.state.Nodes[b.node].Cordoned {
+	if b.routes.NeedsEntries() {
 		b.routes.SetEntries(b.steeringEntries())
 	}
 	evaluated := b.routes.Pending()

@@ -40,10 +40,10 @@ func peerOnLink(s bgp.Session, i network.Interface) bool {
 	return !s.OnNode && (s.Address.Zone() == i.Name || subnetWith(i, s.Address).IsValid())
 }
 
-// addHealth reports whether this node has BGP peers, but no session, and for which cordons it has tested its connections.
+// addHealth reports whether this node has BGP peers, but no session, and its part in the test for a cordon.
 func (b *bgpPart) addHealth(h *gossip.Health) {
 	h.Unheard = len(b.sessions)+len(b.waiting) > 0 && len(b.published.sessions) == 0
-	h.TestedFor = b.routes.TestedFor()
+	h.WantsTest, h.Test = b.routes.WantsTest(), b.routes.Result(b.published.steering.Preflight)
 }
 
 func (b *bgpPart) addStatus(s *v1beta1.SpeakerStatus) {

@@ -63,7 +63,6 @@ func (s *steeringPart) read(*changes) {
 	status := s.status()
 	s.published.steering = status
 	s.owner.SetPreflight(status.Preflight)
-	s.routes.SetPreflight(status.Preflight)
 }
 
 // status returns what the container does.

@@ -64,7 +64,7 @@ func (e *explainer) breakingConnections(addr netip.Addr) {
 	}
 }
 
-// whyItStays has the text for each value of v1beta1.Announcement.Stays.
+// whyItStays has the text for each value of v1beta1.Announcement.Stays that the owner of an address can report.
 var whyItStays = map[string]string{
 	v1beta1.StaysFlows:            "a move would break UDP or SCTP flows. It moves when these have ended, or its only pod is replaced",
 	v1beta1.StaysSessionAffinity:  "a move would end the session affinity of its clients. It moves when its only pod is replaced",
@@ -77,16 +77,23 @@ var whyItStays = map[string]string{
 	v1beta1.StaysPacketsRewritten: "a move would break connections, because the network changes packets between nodes",
 }
 
-// placement describes why an address stays with its owner although another node would be better.
+// placement describes why traffic stays where it is although another node would be better.
 func (e *explainer) placement(addr netip.Addr) {
-	if owner, reason := e.stays(addr); reason != "" {
-		why := fmt.Sprintf("stays on node %s: %s", owner, cmp.Or(whyItStays[reason], reason))
-		e.step(Step{Title: "Placement", Address: addr.String(), Verdict: VerdictOK, Text: why})
+	step := Step{Title: "Placement", Address: addr.String(), Verdict: VerdictOK}
+	switch node, reason := e.stays(addr); reason {
+	case "":
+		return
+	case v1beta1.StaysAvoided:
+		step.Text = fmt.Sprintf("routers avoid node %s after its cordon, until all nodes steer and their connections would survive "+
+			"its return. To end that now, restart the speaker on %[1]s", node)
+	default:
+		step.Text = fmt.Sprintf("stays on node %s: %s", node, cmp.Or(whyItStays[reason], reason))
 	}
+	e.step(step)
 }
 
-// stays returns the owner of an address and its reason, if it reports one.
-func (e *explainer) stays(addr netip.Addr) (owner, reason string) {
+// stays returns a node that reports why an address stays, and its reason.
+func (e *explainer) stays(addr netip.Addr) (node, reason string) {
 	for _, a := range e.announced {
 		if a.source.Addr == addr && a.source.Stays != "" {
 			return a.Node, a.source.Stays

@@ -56,6 +56,17 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 	}
 }
 
+func TestExplainNamesANodeThatRoutersStillAvoid(t *testing.T) {
+	s := routed("Established", "Established")
+	s.Services[0].Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionTrue}}
+	s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice("n2", "0s 192.0.2.1 Owner BGP")}
+	s.AnnouncementSlices[0].Announcements[0].Stays = v1beta1.StaysAvoided
+	const want = "routers avoid node n2 after its cordon"
+	if got := fmt.Sprint(Explain(s, &s.Services[0]).Steps); !strings.Contains(got, want) {
+		t.Errorf("want %q in %s", want, got)
+	}
+}
+
 func TestConnectionsOfACordonedNodeAreShown(t *testing.T) {
 	s := routed("Established", "Established")
 	s.Nodes[0].Spec.Unschedulable, s.Speakers[0].Status.Connections = true, new(int32(50))

@@ -1,7 +1,6 @@
 package routes
 
 import (
-	"hash/crc32"
 	"maps"
 	"net/netip"
 	"slices"
@@ -10,16 +9,22 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// This file decides for which addresses a cordoned node asks routers to prefer other nodes. At its shutdown, the network may stop
-// before the speaker can withdraw the routes. Routers then redistribute the traffic of all nodes, so all of it must survive that.
-// Therefore each node tests its connections once after a cordon, and reports that they have passed.
+// This file decides for which addresses this node yields: it asks routers to prefer other nodes. A cordoned node does, because its
+// network may stop before the speaker can withdraw the routes.
+//
+// Routers redistribute the traffic of all nodes when a node begins to yield, and again when it stops. So both changes wait for the
+// same evidence. The node asks all nodes to test their connections, until all pass at the same time.
 
-// SetEntries sets the interfaces on which this node gets requests and can pass them on. It must be called before each Update
-// while this node is cordoned.
+// NeedsEntries reports whether SetEntries must be called before the next Update.
+func (r *Planner) NeedsEntries() bool {
+	return r.cluster.Nodes[r.cluster.Self].Cordoned || len(r.yields) > 0
+}
+
+// SetEntries sets the interfaces on which this node gets requests and can pass them on.
 func (r *Planner) SetEntries(names []string) {
-	if survives := r.allSteerOn(names) && r.allHaveTested(); survives != r.survives {
-		r.survives = survives
-		maps.Copy(r.pending, r.compared)
+	r.allSteer = r.allSteerOn(names)
+	if r.survives = r.allSteer && r.allHavePassed(); r.survives {
+		maps.Copy(r.pending, r.waiting)
 	}
 }
 
@@ -37,40 +42,58 @@ func (r *Planner) allSteerOn(names []string) bool {
 	return len(links) > 0 && r.cluster.RewrittenAt == ""
 }
 
-// updateYields updates whether routers are to prefer other nodes for an address. That goes on if steering fails later, because the
-// way back would redistribute the traffic too.
-func (r *Planner) updateYields(addr netip.Addr) {
-	switch {
-	case !r.hasBetterNode(addr):
-		delete(r.yields, addr)
-	case r.survives && r.cluster.SurvivesMoves(addr):
-		r.yields[addr] = true
-	}
-}
-
-// updateCordons asks for a new test when the set of cordoned nodes changes.
-func (r *Planner) updateCordons() {
-	var cordons uint32
-	for name, n := range r.cluster.Nodes {
-		if n.Cordoned {
-			cordons += crc32.ChecksumIEEE([]byte(name))
+// allHavePassed reports whether all nodes with routers, including this one, have passed their last test.
+func (r *Planner) allHavePassed() bool {
+	for name, m := range r.cluster.Members {
+		if r.cluster.HasPeer(name) && m.Health.Test != network.Passed {
+			return false
 		}
 	}
-	if cordons != r.cordons {
-		r.cordons, r.tested = cordons, false
+	return true
+}
+
+// updateYields updates whether routers are to prefer other nodes for an address.
+func (r *Planner) updateYields(addr netip.Addr) {
+	delete(r.waiting, addr)
+	if r.yields[addr] {
+		r.unreported[addr] = struct{}{} // see IsStillAvoided
+	}
+	switch should := r.hasBetterNode(addr); {
+	case !r.Announces(addr):
+		delete(r.yields, addr)
+	case should == r.yields[addr] || !r.cluster.SurvivesMoves(addr):
+	case !r.survives:
+		r.waiting[addr] = struct{}{}
+	case should:
+		r.yields[addr] = true
+	default:
+		delete(r.yields, addr)
 	}
 }
 
-// awaitsTest reports whether cordoned nodes can use a test of this node's connections.
-func (r *Planner) awaitsTest() bool {
+// IsStillAvoided reports whether this node yields for an address although its cordon has ended.
+func (r *Planner) IsStillAvoided(addr netip.Addr) bool {
+	return r.yields[addr] && !r.cluster.Nodes[r.cluster.Self].Cordoned
+}
+
+// WantsTest returns this node's value of network.Health.WantsTest.
+func (r *Planner) WantsTest() bool { return r.allSteer && len(r.waiting) > 0 }
+
+// updateTests updates whether this node is to test its connections. While some nodes fail, only these go on. The others begin
+// again afterwards, so that no pass is older than the last failure.
+func (r *Planner) updateTests() {
+	var isWanted, someFail bool
+	for _, m := range r.cluster.Members {
+		isWanted, someFail = isWanted || m.Health.WantsTest, someFail || m.Health.Test == network.Failed
+	}
 	self := r.cluster.Self
-	return r.cordons != 0 && !r.tested && r.cluster.Members[self].Health.Steers && r.cluster.HasPeer(self)
+	r.tests = isWanted && r.cluster.HasPeer(self) && (!someFail || r.cluster.Members[self].Health.Test == network.Failed)
 }
 
 // WantsPreflight returns the addresses whose connections to this node are to be tested, because routers may redistribute them.
 func (r *Planner) WantsPreflight() steering.Leaving {
 	leaving := steering.Leaving{}
-	if !r.awaitsTest() {
+	if !r.tests {
 		return leaving
 	}
 	for addr := range r.announced {
@@ -81,38 +104,22 @@ func (r *Planner) WantsPreflight() steering.Leaving {
 	return leaving
 }
 
-// SetPreflight sets what these tests have shown.
-func (r *Planner) SetPreflight(findings steering.Preflight) { r.findings = findings }
-
-// updateTested notes when all these addresses have passed.
-func (r *Planner) updateTested() {
-	if !r.awaitsTest() {
-		return
+// Result returns this node's value of network.Health.Test, given what these tests have shown.
+func (r *Planner) Result(findings steering.Preflight) network.TestResult {
+	if !r.tests {
+		return network.NoResult
 	}
-	for addr := range r.WantsPreflight() {
-		if found, isTested := r.findings[addr]; !isTested || found.Stays != "" {
-			return
+	result := network.Passed
+	for addr := range r.announced {
+		switch found, isTested := findings[addr]; {
+		case !r.cluster.SurvivesMoves(addr):
+		case found.Stays != "":
+			return network.Failed
+		case !isTested:
+			result = network.NoResult
 		}
 	}
-	r.tested = true
-}
-
-// TestedFor returns this node's value of network.Health.TestedFor.
-func (r *Planner) TestedFor() uint32 {
-	if !r.tested {
-		return 0
-	}
-	return r.cordons
-}
-
-// allHaveTested reports whether all nodes with routers, including this one, have passed their test for the current cordons.
-func (r *Planner) allHaveTested() bool {
-	for name, m := range r.cluster.Members {
-		if r.cluster.HasPeer(name) && m.Health.TestedFor != r.cordons {
-			return false
-		}
-	}
-	return true
+	return result
 }
 
 // hasBetterNode reports whether this node announces an address while it is cordoned, and a node without faults does too.

@@ -15,6 +15,8 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
+var shopAddress = netip.MustParseAddr("192.0.2.1")
+
 // rack is the planner of n1, which shares a router and a link with n2. Both steer, and have a pod.
 type rack struct {
 	speaker
@@ -25,7 +27,7 @@ type rack struct {
 }
 
 func newRack(t *testing.T) *rack {
-	r := &rack{speaker: of(cluster.New("n1")), shop: plannertest.Service("shop", "Cluster", "192.0.2.1")}
+	r := &rack{speaker: of(cluster.New("n1")), shop: plannertest.Service("shop", "Cluster", shopAddress.String())}
 	r.SetConfig(bgpConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}", "BGPAdvertisement all {}",
 		"BGPPeer tor {peerAddress: 198.51.100.1, myASN: 64512, peerASN: 64513}"))
 	for i, name := range []string{"n1", "n2"} {
@@ -43,21 +45,29 @@ func (r *rack) isAvoided(cordoned ...string) bool {
 	n1.Spec.Unschedulable, n2.Spec.Unschedulable = slices.Contains(cordoned, "n1"), slices.Contains(cordoned, "n2")
 	r.SetNodes(nodeFacts(n1, n2))
 	r.SetService(key("shop"), clustertest.WithPods(r.shop, "a@n1", "b@n2"))
-	for range 3 { // the request for a test, its result, and the reports
+	for range 5 { // the request for a test, the reports, the change, and the end of the request
 		r.SetMembers(r.members)
 		r.Changed(r.State.Update(epoch))
-		r.SetEntries([]string{"eth0"})
+		if r.NeedsEntries() {
+			r.SetEntries([]string{"eth0"})
+		}
 		r.Planner.Update(epoch)
 		findings := steering.Preflight{}
 		for addr := range r.WantsPreflight() {
 			findings[addr] = r.found
 		}
-		r.SetPreflight(findings)
-		if r.members[0].Health.TestedFor = r.TestedFor(); !r.n2Fails {
-			r.members[1].Health.TestedFor = r.cordons
+		n1, n2 := &r.members[0].Health, &r.members[1].Health
+		switch {
+		case !n1.WantsTest && !n2.WantsTest:
+			n2.Test = network.NoResult
+		case r.n2Fails:
+			n2.Test = network.Failed
+		default:
+			n2.Test = network.Passed
 		}
+		n1.WantsTest, n1.Test = r.WantsTest(), r.Result(findings)
 	}
-	return r.Routes()[netip.MustParsePrefix("192.0.2.1/32")][0].Equal(network.Route{}.Leaving())
+	return r.Routes()[netip.PrefixFrom(shopAddress, 32)][0].Equal(network.Route{}.Leaving())
 }
 
 func TestRoutersPreferOtherNodesToACordonedOne(t *testing.T) {
@@ -65,33 +75,63 @@ func TestRoutersPreferOtherNodesToACordonedOne(t *testing.T) {
 	if r.isAvoided("n2") || r.isAvoided("n1", "n2") || !r.isAvoided("n1") {
 		t.Error("n1 must be avoided exactly if it is cordoned and n2 is not")
 	}
+	if r.WantsTest() || r.IsStillAvoided(shopAddress) {
+		t.Error("n1 is avoided for its cordon, and still waits for something")
+	}
 	if r.members[1].Health.Steers = false; !r.isAvoided("n1") {
 		t.Error("traffic returns to n1 while that breaks connections")
 	}
-	if r.isAvoided() {
+	if r.members[1].Health.Steers = true; r.isAvoided() {
 		t.Error("n1 is avoided after its cordon")
 	}
 }
 
-func TestEachNodeTestsItsConnectionsOnceForACordon(t *testing.T) {
+func TestNodesReportOnlyFreshResults(t *testing.T) {
 	r := newRack(t)
-	expect := func(story string, tests, reports bool) {
+	expect := func(story string, want network.TestResult) {
 		t.Helper()
-		if leaving := r.WantsPreflight(); len(leaving) > 0 != tests || r.TestedFor() != 0 != reports {
-			t.Errorf("%s: n1 tests %v, and reports %d", story, leaving, r.TestedFor())
+		r.isAvoided("n2")
+		if leaving, got := r.WantsPreflight(), r.members[0].Health.Test; got != want || len(leaving) > 0 != (want != network.NoResult) {
+			t.Errorf("%s: n1 tests %v, and reports the result %d, want %d", story, leaving, got, want)
 		}
 	}
-	expect("no node is cordoned", false, false)
+	expect("n2 is cordoned, and does not ask", network.NoResult)
+	r.members[1].Health.WantsTest = true
+	expect("n2 asks", network.Passed)
+	r.n2Fails = true
+	expect("n2 fails, so the result of n1 would grow old", network.NoResult)
+	r.n2Fails = false
 	r.found.Stays = v1beta1.StaysPacketsRewritten
-	r.isAvoided("n2")
-	expect("n2 is, and n1 has a forwarded connection", true, false)
+	expect("n2 passes, and n1 has got a forwarded connection", network.Failed)
+	r.n2Fails = true
+	expect("n2 has one too", network.Failed)
 	r.found.Stays = ""
-	r.isAvoided("n2")
-	expect("it has ended", false, true)
-	r.isAvoided()
-	r.found.Stays = v1beta1.StaysPacketsRewritten
-	r.isAvoided("n2")
-	expect("n2 is cordoned again, and there is a new one", true, false)
+	expect("that of n1 has ended", network.NoResult)
+	r.n2Fails = false
+	expect("so has that of n2", network.Passed)
+	r.members[1].Health.WantsTest = false
+	expect("n2 no longer asks", network.NoResult)
+}
+
+func TestTrafficReturnsAfterACordonOnlyIfItSurvives(t *testing.T) {
+	for story, suffer := range map[string]func(r *rack, does bool){
+		"a port is forwarded to n2": func(r *rack, does bool) { r.n2Fails = does },
+		"n2 does not steer":         func(r *rack, does bool) { r.members[1].Health.Steers = !does },
+		"packets are rewritten":     func(r *rack, does bool) { r.members[1].Health.SawRewrite = does },
+	} {
+		r := newRack(t)
+		r.isAvoided("n1")
+		r.TakeUnreported()
+		if suffer(r, true); !r.isAvoided() {
+			t.Errorf("%s: traffic returns to n1", story)
+		}
+		if _, isDue := r.TakeUnreported()[shopAddress]; !isDue || !r.IsStillAvoided(shopAddress) {
+			t.Errorf("%s: n1 does not report that it is still avoided", story)
+		}
+		if suffer(r, false); r.isAvoided() || r.WantsTest() {
+			t.Errorf("%s: n1 still waits when that is over", story)
+		}
+	}
 }
 
 func TestCordonChangesNoRouteIfTrafficWouldSuffer(t *testing.T) {
@@ -103,11 +143,7 @@ func TestCordonChangesNoRouteIfTrafficWouldSuffer(t *testing.T) {
 		"packets are rewritten":  func(r *rack) { r.members[1].Health.SawRewrite = true },
 		"a port is forwarded":    func(r *rack) { r.found.Stays = v1beta1.StaysPacketsRewritten },
 		"one is forwarded to n2": func(r *rack) { r.n2Fails = true },
-		"n2 has passed only for another cordon": func(r *rack) {
-			r.isAvoided("n2")
-			r.n2Fails = true
-		},
-		"the test cannot run": func(r *rack) { r.found.Stays = v1beta1.StaysUntested },
+		"the test cannot run":    func(r *rack) { r.found.Stays = v1beta1.StaysUntested },
 		"n2 is in another rack": func(r *rack) {
 			r.members[1].Health.Interfaces = []network.Interface{plannertest.On("eth0", "203.0.113.0/24")}
 		},

@@ -18,7 +18,6 @@ import (
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
-	"heraldlb.io/herald/internal/steering"
 )
 
 // Planner computes the routes of this node. An address is announced as one or more prefixes, for example as part of an aggregate. Update evaluates
@@ -38,11 +37,11 @@ type Planner struct {
 	compared    map[netip.Addr]struct{}                  // addresses whose announcement depends on other nodes
 	results     map[string]election.Result               // see judge; cleared when nodes, members or the configuration change
 
-	survives bool                // traffic would survive a redistribution, see SetEntries
-	yields   map[netip.Addr]bool // addresses for which routers are to prefer other nodes
-	cordons  uint32              // a hash of the names of the cordoned nodes; 0 if there are none
-	tested   bool                // this node's connections have passed their test since then
-	findings steering.Preflight
+	yields   map[netip.Addr]bool     // addresses for which routers are to prefer other nodes
+	waiting  map[netip.Addr]struct{} // addresses for which that changes as soon as traffic survives it
+	allSteer bool                    // all nodes with routers can pass packets to each other
+	survives bool                    // they have also passed their tests
+	tests    bool                    // a node waits for the test of this node's connections
 
 	unreported map[netip.Addr]struct{} // see TakeUnreported
 }
@@ -65,6 +64,7 @@ func New(cluster *cluster.State) *Planner {
 		compared:    map[netip.Addr]struct{}{},
 		results:     map[string]election.Result{},
 		yields:      map[netip.Addr]bool{},
+		waiting:     map[netip.Addr]struct{}{},
 		unreported:  map[netip.Addr]struct{}{},
 	}
 }
@@ -93,7 +93,7 @@ func (r *Planner) Changed(c cluster.Changes) {
 		return
 	}
 	clear(r.results)
-	r.updateCordons()
+	r.updateTests()
 	r.allPrefixes = r.allPrefixes || c.Config
 	if _, self := c.Nodes[r.cluster.Self]; !self && !c.Config {
 		maps.Copy(r.pending, r.compared)
@@ -136,7 +136,6 @@ func (r *Planner) Update(now time.Time) map[netip.Prefix][]network.Route {
 		r.updateYields(addr)
 	}
 	clear(r.pending)
-	r.updateTested()
 	if r.allPrefixes {
 		for prefix := range r.prefixes {
 			dirty[prefix] = struct{}{}
