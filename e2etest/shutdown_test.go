@@ -88,8 +88,7 @@ func TestCordonAndDrainLeaveNothingToTheShutdown(t *testing.T) {
 	address := addresses(service(t, app.Service{
 		Name: "only-tcp", Selects: "testapp", TCPOnly: true, Annotations: map[string]string{"heraldlb.io/address-pool": "routed"},
 	}))[0]
-	waitForNextHops(t, address, cluster.Nodes()...)
-	reachable(t, lab.Remote, address)
+	waitUntilAllNodesServe(t, address)
 	const connections = 60 // so that each node gets some
 	held, err := probe.Hold(t.Context(), probe.HoldConfig{
 		Dial: probe.WithoutKeepAlive(cluster.Dialer(lab.Remote)), Address: hostPort(address, app.EchoPort),

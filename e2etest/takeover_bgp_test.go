@@ -56,6 +56,21 @@ func waitForNextHops(t *testing.T, a netip.Addr, want ...string) {
 	})
 }
 
+// waitUntilAllNodesServe waits until the router sends requests for an address to all nodes, and each of them has the rules of
+// kube-proxy. These can come later than the route, and a connection that begins without them never works.
+func waitUntilAllNodesServe(t *testing.T, a netip.Addr) {
+	t.Helper()
+	waitForNextHops(t, a, cluster.Nodes()...)
+	within(t, 30*time.Second, func(ctx context.Context) error {
+		for range 40 { // so that each node gets some
+			if err := connects(ctx, cluster, lab.Remote, hostPort(a, 80)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // Routers have exactly the nodes as next hops that can serve an address. Restarts of speakers change nothing.
 func TestBGP(t *testing.T) {
 	belongsTo(t, lightPart)
@@ -180,10 +195,7 @@ func watchNextHops(t *testing.T, a netip.Addr) (w *probe.RouteWatcher) {
 // next hops change.
 func checkRestartUnnoticed(t *testing.T, node string, address netip.Addr) {
 	t.Helper()
-	waitForNextHops(t, address, cluster.Nodes()...)
-	for range 20 { // kube-proxy on each node may be slower than the router
-		reachable(t, "remote", address)
-	}
+	waitUntilAllNodesServe(t, address)
 	w := watchNextHops(t, address)
 	p := newConnections(t, "remote", address, probe.DefaultInterval)
 	restartSpeaker(t, node)
