@@ -58,10 +58,11 @@ func (r *Planner) updateYields(addr netip.Addr) {
 	if r.yields[addr] {
 		r.unreported[addr] = struct{}{} // see IsStillAvoided
 	}
-	switch should := r.hasBetterNode(addr); {
+	// If an address gets UDP or affinity, its traffic returns now, before clients have many sessions to lose.
+	switch should := r.hasBetterNode(addr) && r.cluster.SurvivesMoves(addr); {
 	case !r.Announces(addr):
 		delete(r.yields, addr)
-	case should == r.yields[addr] || !r.cluster.SurvivesMoves(addr):
+	case should == r.yields[addr]:
 	case !r.survives:
 		r.waiting[addr] = struct{}{}
 	case should:
@@ -97,9 +98,7 @@ func (r *Planner) WantsPreflight() steering.Leaving {
 		return leaving
 	}
 	for addr := range r.announced {
-		if r.cluster.SurvivesMoves(addr) {
-			leaving[addr] = 0
-		}
+		leaving[addr] = 0
 	}
 	return leaving
 }
@@ -112,7 +111,6 @@ func (r *Planner) Result(findings steering.Preflight) network.TestResult {
 	result := network.Passed
 	for addr := range r.announced {
 		switch found, isTested := findings[addr]; {
-		case !r.cluster.SurvivesMoves(addr):
 		case found.Stays != "":
 			return network.Failed
 		case !isTested:

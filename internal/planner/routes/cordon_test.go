@@ -134,6 +134,24 @@ func TestTrafficReturnsAfterACordonOnlyIfItSurvives(t *testing.T) {
 	}
 }
 
+// Each session that began meanwhile would end with the cordon, or keep routers from the node for ever.
+func TestTrafficReturnsDuringACordonIfItGetsUDPOrAffinity(t *testing.T) {
+	for story, edit := range map[string]func(*corev1.ServiceSpec){
+		"UDP":              func(s *corev1.ServiceSpec) { s.Ports = append(s.Ports, corev1.ServicePort{Port: 53, Protocol: "UDP"}) },
+		"session affinity": func(s *corev1.ServiceSpec) { s.SessionAffinity = "ClientIP" },
+	} {
+		r := newRack(t)
+		r.isAvoided("n1")
+		edit(&r.shop.Spec)
+		if r.found.Stays = v1beta1.StaysPacketsRewritten; !r.isAvoided("n1") {
+			t.Errorf("%s: traffic returns to n1 while that breaks a TCP connection", story)
+		}
+		if r.found.Stays = ""; r.isAvoided("n1") || r.isAvoided() || r.WantsTest() {
+			t.Errorf("%s: n1 is still avoided, or waits", story)
+		}
+	}
+}
+
 func TestCordonChangesNoRouteIfTrafficWouldSuffer(t *testing.T) {
 	for story, prepare := range map[string]func(*rack){
 		"UDP":                    func(r *rack) { r.shop.Spec.Ports = []corev1.ServicePort{{Port: 53, Protocol: "UDP"}} },
