@@ -39,6 +39,7 @@ type kernel struct {
 	untestable error         // of Preflight
 	podEnds    bool          // a pod with kept connections is ending
 	orphans    int           // the calls of ResetOrphans
+	forgot     bool          // connections without an answer
 	wasReset   bool          // before a shutdown
 	slowness   time.Duration // of Apply
 	reading    chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
@@ -119,7 +120,10 @@ func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error
 	return f, nil
 }
 
-func (k *kernel) Unanswered(steering.Table) error { return nil }
+func (k *kernel) Unanswered(steering.Table) error {
+	k.change(func() { k.forgot = true })
+	return nil
+}
 
 func (k *kernel) Remove() error {
 	k.mu.Lock()
@@ -176,6 +180,24 @@ func TestKernelThatLacksAnOptionIsLeftAlone(t *testing.T) {
 		time.Sleep(time.Second)
 		if got := ask(); got.Exists() {
 			t.Errorf("after the pause, the fault is %+v", got)
+		}
+	})
+}
+
+func TestUnansweredConnectionsBeginAgainWhenTheRulesOfKubeProxyReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := &kernel{}
+		s := newServer(k, log.NewNopLogger())
+		go s.forget(t.Context())
+		for i, step := range []struct{ flushed, forgets bool }{{false, false}, {true, false}, {false, true}, {false, false}} {
+			k.change(func() { k.flushed, k.forgot = step.flushed, false })
+			s.handle(request{Table: &steering.Table{Self: "n1"}}, nil)
+			time.Sleep(2 * forgetTime)
+			k.change(func() {
+				if k.forgot != step.forgets {
+					t.Errorf("request %d: connections were removed: %t, want %t", i+1, k.forgot, step.forgets)
+				}
+			})
 		}
 	})
 }

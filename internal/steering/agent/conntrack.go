@@ -14,25 +14,26 @@ import (
 // This file has the server's goroutines that read the kernel's table of connections, which can take long.
 
 const (
-	// unansweredAfter is how long a pod may take to answer the first packet of a connection. During forgetTime after a
-	// node is gone, connections without an answer are removed from the kernel's table.
+	// unansweredAfter is how long a pod may take to answer the first packet of a connection.
 	unansweredAfter = 300 * time.Millisecond
-	forgetTime      = 10 * time.Second
+	// forgetTime is how long connections without an answer are removed from the kernel's table.
+	forgetTime = 10 * time.Second
 	// lingeringInterval is the time between two checks for lingering connections. These end, and a client with an outdated ARP
 	// cache can open new ones.
 	lingeringInterval = 30 * time.Second
 )
 
-// forget removes unanswered connections from the kernel's table for some time after a node is gone.
+// forget removes unanswered connections from the kernel's table for some time after a node is gone, or after the rules of
+// kube-proxy have returned. kube-proxy itself removes UDP flows only when it starts, and when pods change.
 func (s *server) forget(ctx context.Context) {
 	tick := time.NewTicker(unansweredAfter)
-	tick.Stop() // until a node is gone
+	tick.Stop() // until the first signal
 	defer tick.Stop()
 	for until := (time.Time{}); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.lost:
+		case <-s.stuck:
 			until = time.Now().Add(forgetTime)
 			tick.Reset(unansweredAfter)
 		case <-tick.C:
@@ -46,7 +47,7 @@ func (s *server) forget(ctx context.Context) {
 			s.mu.Unlock()
 			tick.Reset(max(unansweredAfter, 3*time.Since(began))) // with many connections, changes would wait
 			if err != nil {
-				level.Warn(s.logger).Log("msg", "cannot forget connections to pods of a dead node: some clients wait until they give up", "err", err)
+				level.Warn(s.logger).Log("msg", "cannot forget connections that reach no pod: some clients wait until they give up", "err", err)
 			}
 		}
 	}

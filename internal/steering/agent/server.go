@@ -80,7 +80,7 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 
 // signals wake the server's goroutines.
 type signals struct {
-	lost        chan struct{} // a node is gone
+	stuck       chan struct{} // connections without an answer may work if they begin again
 	egress      chan struct{} // there is a Table with addresses for connections of pods
 	stopped     chan struct{} // there may be new lingering connections
 	unprobed    chan struct{} // it is time for probes
@@ -106,6 +106,7 @@ type server struct {
 	unread      network.AddressFilter // addresses to which connections may linger since then
 	fault       steering.Fault        // of the last request
 	returnFault steering.Fault
+	flushed     bool  // kube-proxy had no rules at the last request
 	lacks       error // says which option the kernel lacks; it is not asked again before lacksUntil
 	lacksUntil  time.Time
 	judge       steering.Judge
@@ -127,7 +128,7 @@ func newServer(kernel Kernel, logger log.Logger) *server {
 	s := &server{
 		kernel: kernel, logger: logger, speakers: map[chan struct{}]bool{},
 		signals: signals{
-			lost: signal(), egress: signal(), stopped: signal(), unprobed: signal(), pathsDue: signal(),
+			stuck: signal(), egress: signal(), stopped: signal(), unprobed: signal(), pathsDue: signal(),
 			untested: signal(), podsChanged: signal(),
 		},
 	}
@@ -228,7 +229,10 @@ func (s *server) noteFaults(answer response) {
 	case len(answer.Returned.Interfaces) > 0:
 		level.Info(s.logger).Log("msg", "the return path is active")
 	}
-	s.fault, s.returnFault = answer.Fault, answer.Returned.Fault
+	if s.flushed && !answer.Flushed {
+		idle.Notify(s.stuck)
+	}
+	s.fault, s.returnFault, s.flushed = answer.Fault, answer.Returned.Fault, answer.Flushed
 	if !s.fault.Exists() || len(answer.Returned.Interfaces) > 0 {
 		s.everWrote.Store(true)
 	} else if s.fault != disabled || s.returnFault.Exists() {
@@ -293,7 +297,7 @@ func (s *server) apply(r request) (answer response, err error) {
 // setTable replaces the Table, and wakes the goroutines whose work it changes.
 func (s *server) setTable(t steering.Table) {
 	if t.Lacks(s.table) {
-		idle.Notify(s.lost)
+		idle.Notify(s.stuck)
 	}
 	if may := t.MayLinger(s.table); may != (network.AddressFilter{}) {
 		s.unread = s.unread.Or(may)

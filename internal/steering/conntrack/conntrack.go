@@ -116,21 +116,29 @@ func (e entry) isTCPTo(t steering.Table) bool {
 	return ours && e.protocol == unix.IPPROTO_TCP
 }
 
+// mayBeStuck reports whether a connection has had no answer, and loses nothing if it begins again. A UDP flow that has a pod may
+// need no answers, and could get another pod.
+func (e entry) mayBeStuck() bool {
+	if e.protocol == unix.IPPROTO_TCP {
+		return e.state == tcpSynSent
+	}
+	return e.protocol == unix.IPPROTO_UDP && !e.answered && e.server == e.to && e.source == e.from
+}
+
 // Unanswered finds connections whose first packet has had no answer for a while. It is not safe for concurrent use.
 type Unanswered struct {
 	waiting map[flow]bool // at the last call
 }
 
 // Forget removes connections to the addresses from the kernel's table if they already had no answer at the last call. The kernel
-// remembers for two minutes to which pod it has sent the first packet. If that pod's node is dead, the client's next packet would
-// go to the same pod.
+// sends all packets where it has sent the first one. That may be a pod on a dead node, or no pod if kube-proxy had no rules.
 func (u *Unanswered) Forget(t steering.Table) error {
 	before := u.waiting
 	u.waiting = map[flow]bool{}
 	var old [][]byte
 	err := entries(true, func(e entry, raw []byte) {
-		switch {
-		case !e.isTCPTo(t) || e.state != tcpSynSent:
+		switch _, ours := t.Addresses[e.to.Addr()]; {
+		case !ours || !e.mayBeStuck():
 		case before[e.flow]:
 			old = append(old, slices.Clone(raw))
 		default:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/wait"
@@ -54,6 +55,44 @@ func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestOnlyUDPFlowsWithoutAPodBeginAgain(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.in("n1", func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o644) })
+	// Port 81 has a pod that never answers. Port 82 has no rule.
+	c.nft("n1", fmt.Sprintf("add rule ip pods prerouting ip daddr %s udp dport 81 dnat to 192.0.2.250:8081", vips[0]))
+	send := func(port uint16) {
+		client, err := c.hosts.Dialer(lab.Client)(t.Context(), "udp", netip.AddrPortFrom(vips[0], port).String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		client.Write([]byte("?"))
+	}
+	portsWithFlows := func() (ports []uint16) {
+		c.in("n1", func() error {
+			all, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
+			for _, f := range all {
+				if f.Forward.Protocol == unix.IPPROTO_UDP && f.Forward.DstIP.Equal(vips[0].AsSlice()) {
+					ports = append(ports, f.Forward.DstPort)
+				}
+			}
+			return err
+		})
+		return ports
+	}
+	send(81)
+	send(82)
+	wait.For(t, "the kernel has both flows", func() bool { return len(portsWithFlows()) == 2 })
+	var unanswered conntrack.Unanswered
+	for range 2 {
+		c.in("n1", func() error { return unanswered.Forget(c.table("n1")) })
+	}
+	if left := portsWithFlows(); !slices.Equal(left, []uint16{81}) {
+		t.Errorf("the kernel keeps flows to the ports %v, want 81", left)
+	}
 }
 
 // bothEnds opens a connection to port 81, which n1 serves.
