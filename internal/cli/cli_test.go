@@ -645,6 +645,29 @@ func TestDrainWaitsForAddressesAndConnections(t *testing.T) {
 	})
 }
 
+// The node has just got an address, which its speaker reports only after the drain has begun.
+func TestDrainTakesNoOldReportForItsEnd(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		api := cluster(t)
+		wait := func() ran { return run(t, api, "drain", "n2", "--wait", "--ignore-connections", "--timeout", "5s") }
+		var announcements []v1beta1.Announcement
+		swap := func(s *v1beta1.AnnouncementSlice) { s.Announcements, announcements = announcements, s.Announcements }
+		api.EditAnnouncementSlice("n2-0", swap)
+		api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Features = nil })
+		if got := wait(); got.code != ExitOK {
+			t.Errorf("the drain waits for a report that an early speaker never writes: exit %d, %s%s", got.code, got.out, got.err)
+		}
+
+		api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Features = &v1beta1.Features{} })
+		const poll = 4 * announcementPoll // falls between the speaker's two writes
+		time.AfterFunc(poll-time.Millisecond, func() { api.EditSpeaker("n2", func(s *v1beta1.Speaker) { s.Status.Draining = true }) })
+		time.AfterFunc(poll+time.Millisecond, func() { api.EditAnnouncementSlice("n2-0", swap) })
+		if got := wait(); got.code != ExitAttention || !strings.Contains(got.out, "still announces 1 address") {
+			t.Errorf("the drain ends while the node announces an address: exit %d, %s%s", got.code, got.out, got.err)
+		}
+	})
+}
+
 func TestDrainResetsWhatIsLeftAfterTheTimeout(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		api := cluster(t)

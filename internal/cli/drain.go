@@ -91,7 +91,7 @@ type drain struct {
 type remainder struct {
 	announcements []report.Announcement
 	connections   int
-	known         bool // the number of connections
+	known         bool // the reports are newer than the drain
 }
 
 func (r remainder) isEmpty() bool { return len(r.announcements) == 0 && r.known && r.connections == 0 }
@@ -107,10 +107,10 @@ func (d drain) wait(ctx context.Context, timeout time.Duration, ignoreConnection
 		}
 		all := report.Announcements(s, report.Filter{Node: d.node})
 		left.announcements = slices.DeleteFunc(all, func(a report.Announcement) bool { return !a.Attracts() })
-		if !ignoreConnections {
-			left.connections, left.known = connectionsLeft(s, d.node)
-		}
-		return left.isEmpty(), nil
+		// A speaker writes its announcements just after its status, so the poll that first sees the drain may miss them.
+		wasKnown := left.known
+		left.connections, left.known = connectionsLeft(s, d.node, ignoreConnections)
+		return left.isEmpty() && wasKnown, nil
 	})
 	return left, err
 }
@@ -165,12 +165,17 @@ func (d drain) report(timeout time.Duration, left remainder) error {
 	return errAttention
 }
 
-// connectionsLeft returns the number of connections that a draining node still serves. known is false until its speaker reports the drain.
-func connectionsLeft(s *report.Snapshot, node string) (n int, known bool) {
+// connectionsLeft returns the number of connections that a draining node still serves, or 0 if they are ignored. known is false
+// until its speaker reports the drain. Until then, it may not have reported its newest addresses either.
+func connectionsLeft(s *report.Snapshot, node string, ignore bool) (n int, known bool) {
 	for _, sp := range report.Speakers(s) {
-		if sp.Node == node && sp.State == report.SpeakerReady {
-			return int(sp.Connections), sp.Draining
+		if sp.Node != node || sp.State != report.SpeakerReady {
+			continue
 		}
+		if ignore {
+			return 0, sp.Draining || sp.Features == nil // a speaker that is too old for features may never report a drain
+		}
+		return int(sp.Connections), sp.Draining
 	}
 	return 0, true // no speaker reports them
 }
