@@ -84,8 +84,8 @@ func (e *explainer) placement(addr netip.Addr) {
 	case "":
 		return
 	case v1beta1.StaysAvoided:
-		step.Text = fmt.Sprintf("routers avoid node %s after its cordon, until all nodes steer and their connections would survive "+
-			"its return. To end that now, restart the speaker on %[1]s", node)
+		step.Text = fmt.Sprintf("routers avoid node %s after its cordon, until all nodes steer and all traffic would survive its return. "+
+			"UDP and session affinity would not. To end that now, restart the speaker on %[1]s", node)
 	default:
 		step.Text = fmt.Sprintf("stays on node %s: %s", node, cmp.Or(whyItStays[reason], reason))
 	}

@@ -23,7 +23,8 @@ func (r *Planner) NeedsEntries() bool {
 // SetEntries sets the interfaces on which this node gets requests and can pass them on.
 func (r *Planner) SetEntries(names []string) {
 	r.allSteer = r.allSteerOn(names)
-	if r.survives = r.allSteer && r.allHavePassed(); r.survives {
+	if verdict := r.verdictOfAll(); verdict != r.verdict {
+		r.verdict = verdict
 		maps.Copy(r.pending, r.waiting)
 	}
 }
@@ -42,14 +43,24 @@ func (r *Planner) allSteerOn(names []string) bool {
 	return len(links) > 0 && r.cluster.RewrittenAt == ""
 }
 
-// allHavePassed reports whether all nodes with routers, including this one, have passed their last test.
-func (r *Planner) allHavePassed() bool {
+// verdictOfAll combines the last tests of all nodes with routers, including this one.
+func (r *Planner) verdictOfAll() network.TestResult {
+	if !r.allSteer {
+		return network.Failed
+	}
+	verdict := network.Passed
 	for name, m := range r.cluster.Members {
-		if r.cluster.HasPeer(name) && m.Health.Test != network.Passed {
-			return false
+		if !r.cluster.HasPeer(name) {
+			continue
+		}
+		switch m.Health.Test {
+		case network.Failed:
+			return network.Failed
+		case network.NoResult:
+			verdict = network.NoResult
 		}
 	}
-	return true
+	return verdict
 }
 
 // updateYields updates whether routers are to prefer other nodes for an address.
@@ -58,17 +69,28 @@ func (r *Planner) updateYields(addr netip.Addr) {
 	if r.yields[addr] {
 		r.unreported[addr] = struct{}{} // see IsStillAvoided
 	}
-	// If an address gets UDP or affinity, its traffic returns now, before clients have many sessions to lose.
+	r.updateOverdue(addr)
 	switch should := r.hasBetterNode(addr) && r.cluster.SurvivesMoves(addr); {
 	case !r.Announces(addr):
 		delete(r.yields, addr)
-	case should == r.yields[addr]:
-	case !r.survives:
+	case should == r.yields[addr] || r.overdue[addr]:
+	case r.verdict != network.Passed:
 		r.waiting[addr] = struct{}{}
 	case should:
 		r.yields[addr] = true
 	default:
 		delete(r.yields, addr)
+	}
+}
+
+// updateOverdue limits the return of an address that has got UDP or affinity to the first test. A later return would end the
+// sessions that clients have begun since.
+func (r *Planner) updateOverdue(addr netip.Addr) {
+	switch {
+	case !r.yields[addr] || !r.Announces(addr) || r.cluster.SurvivesMoves(addr):
+		delete(r.overdue, addr)
+	case r.verdict == network.Failed:
+		r.overdue[addr] = true
 	}
 }
 

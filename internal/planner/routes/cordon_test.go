@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"testing"
@@ -113,12 +114,15 @@ func TestNodesReportOnlyFreshResults(t *testing.T) {
 	expect("n2 no longer asks", network.NoResult)
 }
 
+// obstacles begin and end the states in which a redistribution would break TCP connections.
+var obstacles = map[string]func(r *rack, does bool){
+	"a port is forwarded to n2": func(r *rack, does bool) { r.n2Fails = does },
+	"n2 does not steer":         func(r *rack, does bool) { r.members[1].Health.Steers = !does },
+	"packets are rewritten":     func(r *rack, does bool) { r.members[1].Health.SawRewrite = does },
+}
+
 func TestTrafficReturnsAfterACordonOnlyIfItSurvives(t *testing.T) {
-	for story, suffer := range map[string]func(r *rack, does bool){
-		"a port is forwarded to n2": func(r *rack, does bool) { r.n2Fails = does },
-		"n2 does not steer":         func(r *rack, does bool) { r.members[1].Health.Steers = !does },
-		"packets are rewritten":     func(r *rack, does bool) { r.members[1].Health.SawRewrite = does },
-	} {
+	for story, suffer := range obstacles {
 		r := newRack(t)
 		r.isAvoided("n1")
 		r.TakeUnreported()
@@ -134,20 +138,48 @@ func TestTrafficReturnsAfterACordonOnlyIfItSurvives(t *testing.T) {
 	}
 }
 
+// sessionEdits give a Service sessions that steering does not keep.
+var sessionEdits = map[string]func(*corev1.ServiceSpec){
+	"UDP":              func(s *corev1.ServiceSpec) { s.Ports = append(s.Ports, corev1.ServicePort{Port: 53, Protocol: "UDP"}) },
+	"session affinity": func(s *corev1.ServiceSpec) { s.SessionAffinity = "ClientIP" },
+}
+
 // Each session that began meanwhile would end with the cordon, or keep routers from the node for ever.
 func TestTrafficReturnsDuringACordonIfItGetsUDPOrAffinity(t *testing.T) {
-	for story, edit := range map[string]func(*corev1.ServiceSpec){
-		"UDP":              func(s *corev1.ServiceSpec) { s.Ports = append(s.Ports, corev1.ServicePort{Port: 53, Protocol: "UDP"}) },
-		"session affinity": func(s *corev1.ServiceSpec) { s.SessionAffinity = "ClientIP" },
-	} {
+	for story, edit := range sessionEdits {
 		r := newRack(t)
 		r.isAvoided("n1")
 		edit(&r.shop.Spec)
-		if r.found.Stays = v1beta1.StaysPacketsRewritten; !r.isAvoided("n1") {
-			t.Errorf("%s: traffic returns to n1 while that breaks a TCP connection", story)
-		}
-		if r.found.Stays = ""; r.isAvoided("n1") || r.isAvoided() || r.WantsTest() {
+		if r.isAvoided("n1") || r.isAvoided() || r.WantsTest() {
 			t.Errorf("%s: n1 is still avoided, or waits", story)
+		}
+	}
+}
+
+func TestTrafficWithSessionsNeverReturnsLate(t *testing.T) {
+	for obstacle, suffer := range obstacles {
+		for sessions, edit := range sessionEdits {
+			for phase, cordoned := range map[string][]string{"during": {"n1"}, "after": nil} {
+				t.Run(fmt.Sprintf("%s %s the cordon, and %s", sessions, phase, obstacle), func(t *testing.T) {
+					r := newRack(t)
+					before := r.shop.DeepCopy()
+					r.isAvoided("n1")
+					suffer(r, true)
+					r.isAvoided(cordoned...)
+					if edit(&r.shop.Spec); !r.isAvoided(cordoned...) {
+						t.Error("traffic returns to n1 while that breaks TCP connections")
+					}
+					if suffer(r, false); !r.isAvoided(cordoned...) || !r.isAvoided() {
+						t.Error("traffic returns to n1 after sessions have begun")
+					}
+					if r.WantsTest() || !r.IsStillAvoided(shopAddress) {
+						t.Error("n1 asks for tests in vain, or does not report that it is avoided")
+					}
+					if r.shop = before; r.isAvoided() {
+						t.Error("n1 is still avoided although the edit is undone")
+					}
+				})
+			}
 		}
 	}
 }

@@ -39,8 +39,9 @@ type Planner struct {
 
 	yields   map[netip.Addr]bool     // addresses for which routers are to prefer other nodes
 	waiting  map[netip.Addr]struct{} // addresses for which that changes as soon as traffic survives it
+	overdue  map[netip.Addr]bool     // yields that cannot end, because their addresses may have got sessions meanwhile
 	allSteer bool                    // all nodes with routers can pass packets to each other
-	survives bool                    // they have also passed their tests
+	verdict  network.TestResult      // of all these nodes together; Failed unless they all steer
 	tests    bool                    // a node waits for the test of this node's connections
 
 	unreported map[netip.Addr]struct{} // see TakeUnreported
@@ -65,6 +66,7 @@ func New(cluster *cluster.State) *Planner {
 		results:     map[string]election.Result{},
 		yields:      map[netip.Addr]bool{},
 		waiting:     map[netip.Addr]struct{}{},
+		overdue:     map[netip.Addr]bool{},
 		unreported:  map[netip.Addr]struct{}{},
 	}
 }
