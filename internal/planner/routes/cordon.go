@@ -71,7 +71,7 @@ func (r *Planner) updateYields(addr netip.Addr) {
 	}
 	r.updateOverdue(addr)
 	switch should := r.hasBetterNode(addr) && r.cluster.SurvivesMoves(addr); {
-	case !r.Announces(addr):
+	case !r.hasOwnRoute(addr):
 		delete(r.yields, addr)
 	case should == r.yields[addr] || r.overdue[addr]:
 	case r.verdict != network.Passed:
@@ -87,7 +87,7 @@ func (r *Planner) updateYields(addr netip.Addr) {
 // sessions that clients have begun since.
 func (r *Planner) updateOverdue(addr netip.Addr) {
 	switch {
-	case !r.yields[addr] || !r.Announces(addr) || r.cluster.SurvivesMoves(addr):
+	case !r.yields[addr] || !r.hasOwnRoute(addr) || r.cluster.SurvivesMoves(addr):
 		delete(r.overdue, addr)
 	case r.verdict == network.Failed:
 		r.overdue[addr] = true
@@ -142,9 +142,16 @@ func (r *Planner) Result(findings steering.Preflight) network.TestResult {
 	return result
 }
 
+// hasOwnRoute reports whether this node announces an address by itself. It yields for no aggregate, because each address that
+// joined or left it would redistribute the traffic of the others without a test.
+func (r *Planner) hasOwnRoute(addr netip.Addr) bool {
+	_, has := r.announced[addr][netip.PrefixFrom(addr, addr.BitLen())]
+	return has
+}
+
 // hasBetterNode reports whether this node announces an address while it is cordoned, and a node without faults does too.
 func (r *Planner) hasBetterNode(addr netip.Addr) bool {
-	if !r.cluster.Nodes[r.cluster.Self].Cordoned || !r.Announces(addr) {
+	if !r.cluster.Nodes[r.cluster.Self].Cordoned || !r.hasOwnRoute(addr) {
 		return false
 	}
 	heirs := r.judge(addr, r.cluster.Self).Heirs

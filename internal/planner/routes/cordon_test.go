@@ -29,8 +29,7 @@ type rack struct {
 
 func newRack(t *testing.T) *rack {
 	r := &rack{speaker: of(cluster.New("n1")), shop: plannertest.Service("shop", "Cluster", shopAddress.String())}
-	r.SetConfig(bgpConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}", "BGPAdvertisement all {}",
-		"BGPPeer tor {peerAddress: 198.51.100.1, myASN: 64512, peerASN: 64513}"))
+	r.advertise(t, "BGPAdvertisement all {}")
 	for i, name := range []string{"n1", "n2"} {
 		m := alive(name, plannertest.On("eth0", "198.51.100.0/24"))
 		m.Health.Steers, m.Health.Interfaces[0].IPv4 = true, netip.AddrFrom4([4]byte{198, 51, 100, byte(11 + i)})
@@ -38,6 +37,11 @@ func newRack(t *testing.T) *rack {
 	}
 	r.isAvoided()
 	return r
+}
+
+func (r *rack) advertise(t *testing.T, advertisements ...string) {
+	r.SetConfig(bgpConfig(t, append(advertisements, "IPAddressPool lan {addresses: [192.0.2.0/24]}",
+		"BGPPeer tor {peerAddress: 198.51.100.1, myASN: 64512, peerASN: 64513}")...))
 }
 
 // isAvoided reports whether n1 asks the router to prefer n2 while some nodes are cordoned.
@@ -68,7 +72,11 @@ func (r *rack) isAvoided(cordoned ...string) bool {
 		}
 		n1.WantsTest, n1.Test = r.WantsTest(), r.Result(findings)
 	}
-	return r.Routes()[netip.PrefixFrom(shopAddress, 32)][0].Equal(network.Route{}.Leaving())
+	return r.isLeaving(netip.PrefixFrom(shopAddress, 32))
+}
+
+func (r *rack) isLeaving(prefix netip.Prefix) bool {
+	return r.Routes()[prefix][0].Equal(network.Route{}.Leaving())
 }
 
 func TestRoutersPreferOtherNodesToACordonedOne(t *testing.T) {
@@ -181,6 +189,14 @@ func TestTrafficWithSessionsNeverReturnsLate(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestCordonChangesNoAggregate(t *testing.T) {
+	r := newRack(t)
+	r.advertise(t, "BGPAdvertisement all {}", "BGPAdvertisement wide {aggregationLength: 24}")
+	if !r.isAvoided("n1") || r.isLeaving(netip.MustParsePrefix("192.0.2.0/24")) {
+		t.Errorf("n1 must be avoided for the address, but not for its aggregate: %v", r.Routes())
 	}
 }
 

@@ -282,7 +282,7 @@ func (r *Planner) routesOf(prefix netip.Prefix) []network.Route {
 		for _, i := range r.announced[addr][prefix] {
 			indices[i] = struct{}{}
 		}
-		leaving = leaving && (r.yields[addr] || r.withdrawals[addr].why == election.Draining)
+		leaving = leaving && (r.yields[addr] && prefix.IsSingleIP() || r.withdrawals[addr].why == election.Draining)
 	}
 	if len(indices) == 0 {
 		return nil
