@@ -124,6 +124,11 @@ func TestNodesReportOnlyFreshResults(t *testing.T) {
 
 // obstacles begin and end the states in which a redistribution would break TCP connections.
 var obstacles = map[string]func(r *rack, does bool){
+	"a port is forwarded to n1": func(r *rack, does bool) {
+		if r.found.Stays = ""; does {
+			r.found.Stays = v1beta1.StaysPacketsRewritten
+		}
+	},
 	"a port is forwarded to n2": func(r *rack, does bool) { r.n2Fails = does },
 	"n2 does not steer":         func(r *rack, does bool) { r.members[1].Health.Steers = !does },
 	"packets are rewritten":     func(r *rack, does bool) { r.members[1].Health.SawRewrite = does },
