@@ -85,17 +85,22 @@ func (e *explainer) placement(addr netip.Addr) {
 		return
 	case v1beta1.StaysAvoided:
 		step.Text = fmt.Sprintf("routers avoid node %s after its cordon, until all nodes steer and all traffic would survive its return. "+
-			"UDP and session affinity would not. To end that now, restart the speaker on %[1]s", node)
+			"UDP and session affinity would not. To end that although connections may break, "+
+			"run heraldctl drain %[1]s --wait --ignore-connections, then heraldctl drain %[1]s --undo", node)
 	default:
 		step.Text = fmt.Sprintf("stays on node %s: %s", node, cmp.Or(whyItStays[reason], reason))
 	}
 	e.step(step)
 }
 
-// stays returns a node that reports why an address stays, and its reason.
+// stays returns a node that reports why an address stays, and its reason. That routers avoid a cordoned node needs no explanation.
 func (e *explainer) stays(addr netip.Addr) (node, reason string) {
 	for _, a := range e.announced {
-		if a.source.Addr == addr && a.source.Stays != "" {
+		if a.source.Addr != addr || a.source.Stays == "" {
+			continue
+		}
+		isStillAvoided := func(sp Speaker) bool { return sp.Node == a.Node && sp.avoided }
+		if a.source.Stays != v1beta1.StaysAvoided || slices.ContainsFunc(e.speakers, isStillAvoided) {
 			return a.Node, a.source.Stays
 		}
 	}

@@ -56,14 +56,18 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 	}
 }
 
-func TestExplainNamesANodeThatRoutersStillAvoid(t *testing.T) {
+func TestNodeThatRoutersAvoidIsNamedOnlyAfterItsCordon(t *testing.T) {
 	s := routed("Established", "Established")
 	s.Services[0].Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionTrue}}
 	s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice("n2", "0s 192.0.2.1 Owner BGP")}
 	s.AnnouncementSlices[0].Announcements[0].Stays = v1beta1.StaysAvoided
-	const want = "routers avoid node n2 after its cordon"
-	if got := fmt.Sprint(Explain(s, &s.Services[0]).Steps); !strings.Contains(got, want) {
-		t.Errorf("want %q in %s", want, got)
+	for _, isCordoned := range []bool{true, false} {
+		s.Nodes[1].Spec.Unschedulable = isCordoned
+		for command, got := range map[string]any{"explain": Explain(s, &s.Services[0]).Steps, "status": state(s).Summary()} {
+			if strings.Contains(fmt.Sprint(got), "avoid node n2 after its cordon") == isCordoned {
+				t.Errorf("n2 is cordoned: %t, and %s shows %v", isCordoned, command, got)
+			}
+		}
 	}
 }
 

@@ -60,6 +60,7 @@ type Speaker struct {
 	pathSince time.Time      // when its ServicePath did
 	measured  []Finding      // its Problems, and notes
 	nodeDown  bool           // the kubelet does not report that the Node is ready
+	avoided   bool           // routers prefer other nodes although its cordon has ended
 }
 
 func (sp Speaker) object() object { return object{kind: problem.KindSpeaker, name: sp.Node} }
@@ -102,9 +103,13 @@ func Speakers(s *Snapshot) []Speaker {
 	}
 	membership := memberships(s.Speakers, dead)
 	addresses := map[string]map[netip.Addr]struct{}{} // by node
+	yields := map[string]bool{}
 	for _, a := range announcements(s) {
 		if a.Role != v1beta1.RoleOwner && !a.observed() {
 			continue
+		}
+		if a.source.Stays == v1beta1.StaysAvoided {
+			yields[a.Node] = true
 		}
 		if addresses[a.Node] == nil {
 			addresses[a.Node] = map[netip.Addr]struct{}{}
@@ -124,7 +129,8 @@ func Speakers(s *Snapshot) []Speaker {
 		}
 		one := speakerOf(sp)
 		one.Unreachable, one.Addresses = unreachable[sp.Name], len(addresses[sp.Name])
-		one.Cordoned = cordoned[sp.Name]
+		isCordoned, isRead := cordoned[sp.Name]
+		one.Cordoned, one.avoided = isCordoned, yields[sp.Name] && isRead && !isCordoned
 		one.Members, one.Missing = membership(sp)
 		one.Missing = slices.DeleteFunc(slices.Clone(one.Missing), func(node string) bool { return excluded[node] })
 		if dead[sp.Name] {

@@ -140,6 +140,11 @@ func (st Status) Summary() [][]Cell {
 	for _, c := range stillServing(st.Speakers) {
 		add("Maintenance", "node "+c.String(), Plain, "")
 	}
+	for _, sp := range st.Speakers {
+		if sp.avoided {
+			add("Maintenance", "routers still avoid node "+sp.Node+" after its cordon (heraldctl explain service says why)", Plain, "")
+		}
+	}
 
 	addressed, announced := "%d, %d with their addresses", ", %d announced"
 	if c.Observing {
