@@ -83,12 +83,7 @@ func TestClientsLearnOfAShutdown(t *testing.T) {
 // The network of n1 could stop before its containers, so nothing may depend on n1 when its shutdown begins.
 func TestCordonAndDrainLeaveNothingToTheShutdown(t *testing.T) {
 	belongsTo(t, lightPart)
-	needsKubeProxy(t)
-	apply(t, append([]byte(bgpObjects), bgpPeer(lab.RouterPort, "")...))
-	address := addresses(service(t, app.Service{
-		Name: "only-tcp", Selects: "testapp", TCPOnly: true, Annotations: map[string]string{"heraldlb.io/address-pool": "routed"},
-	}))[0]
-	waitUntilAllNodesServe(t, address)
+	address := routedTCPService(t, "only-tcp")
 	const connections = 60 // so that each node gets some
 	held, err := probe.Hold(t.Context(), probe.HoldConfig{
 		Dial: probe.WithoutKeepAlive(cluster.Dialer(lab.Remote)), Address: hostPort(address, app.EchoPort),
@@ -119,6 +114,44 @@ func TestCordonAndDrainLeaveNothingToTheShutdown(t *testing.T) {
 	if told := len(held.Report().Breaks); code != 0 || told == 0 || told == connections {
 		t.Errorf("%d of %d clients have got a reset, want those of n1; heraldctl exits with %d:\n%s", told, connections, code, out)
 	}
+}
+
+// While n2 does not steer, the return of traffic to n1 would break connections.
+func TestNodeStaysAvoidedThroughARestartOfItsSpeaker(t *testing.T) {
+	belongsTo(t, lightPart)
+	address := routedTCPService(t, "avoided")
+	all := cluster.Nodes()
+	const uncordon = `{"spec": {"unschedulable": false}}`
+	defer patchNode(t, "n1", uncordon)
+	patchNode(t, "n1", `{"spec": {"unschedulable": true}}`)
+	waitForNextHops(t, address, all[1:]...)
+	ctl := heraldctl(t)
+	freeze(t, "n2/steering")
+	ctl.expect(t, 0, "explain service avoided", "node n2 does not steer")
+	patchNode(t, "n1", uncordon)
+	ctl.expect(t, 0, "explain service avoided", "routers avoid node n1")
+
+	hops := watchNextHops(t, address)
+	restartSpeaker(t, "n1")
+	waitForMetrics(t, "n1", `herald_bgp_session_up\{peer="router"\} 1`, `herald_bgp_announced_prefixes\{peer="router"\} [1-9][0-9]*`)
+	ctl.expect(t, 0, "explain service avoided", "routers avoid node n1")
+	if changes, err := hops.Stop(); err != nil || len(changes) > 1 {
+		t.Errorf("the router's next hops have changed: %v (%v)", changes, err)
+	}
+	thaw(t, "n2/steering")
+	waitForNextHops(t, address, all...)
+}
+
+// routedTCPService creates a Service with only TCP ports. It returns its address when all nodes announce it by BGP and serve it.
+func routedTCPService(t *testing.T, name string) netip.Addr {
+	t.Helper()
+	needsKubeProxy(t)
+	apply(t, append([]byte(bgpObjects), bgpPeer(lab.RouterPort, "")...))
+	address := addresses(service(t, app.Service{
+		Name: name, Selects: "testapp", TCPOnly: true, Annotations: map[string]string{"heraldlb.io/address-pool": "routed"},
+	}))[0]
+	waitUntilAllNodesServe(t, address)
+	return address
 }
 
 // servedBy returns an error unless only this node answers for an address, and a request works.

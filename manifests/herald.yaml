@@ -118,7 +118,7 @@ spec:
                   description: |-
                     stays is why the owner keeps the address although its pods, a cordon or an even spread favor another node: "Flows",
                     "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet", "Untested" or "PacketsRewritten".
-                    With BGP, it is "Avoided" while routers still prefer other nodes after a cordon.
+                    With BGP, it is "Avoided" while routers prefer other nodes, during a cordon or after it.
                   maxLength: 64
                   type: string
               required:

@@ -313,12 +313,12 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 
 // addReports makes the loop continue with what this node last reported, and report from then on.
 func (p *process) addReports(ctx context.Context, loop *speaker.Loop) {
-	had, served, err := p.announced(ctx)
+	last, err := p.lastReport(ctx)
 	if err != nil {
 		level.Warn(p.logger).Log("msg", "this node's previous announcements are unknown; connections may break unless another speaker remembers them", "err", err)
 	}
-	loop.Resume(had)
-	if err == nil && !served && p.tryAddresses && uptime() < startTime {
+	loop.Resume(last)
+	if err == nil && !last.Served && p.tryAddresses && uptime() < startTime {
 		loop.StartCarefully()
 	}
 	reporter := kube.NewReporter(p.client, p.node, p.logger, p.reg)
@@ -342,12 +342,12 @@ func (p *process) connect() error {
 	return err
 }
 
-// announced returns the addresses that this node announced before its speaker started, and whether it served Services. It ignores what was before the
-// kernel started, because no connection has survived that.
-func (p *process) announced(ctx context.Context) ([]netip.Addr, bool, error) {
+// lastReport returns what this node reported before its speaker started. It ignores what was before the kernel started, because no connection
+// has survived that.
+func (p *process) lastReport(ctx context.Context) (kube.LastReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return p.client.AnnouncedBy(ctx, p.node, time.Now().Add(-uptime()))
+	return p.client.LastReportOf(ctx, p.node, time.Now().Add(-uptime()))
 }
 
 // startTime is how long after its start a node may not serve yet.

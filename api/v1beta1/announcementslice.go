@@ -206,7 +206,7 @@ type Announcement struct {
 
 	// stays is why the owner keeps the address although its pods, a cordon or an even spread favor another node: "Flows",
 	// "SessionAffinity", "Pinned", "PodReplaced", "PodNotReady", "MovedOften", "NoSharedSubnet", "Untested" or "PacketsRewritten".
-	// With BGP, it is "Avoided" while routers still prefer other nodes after a cordon.
+	// With BGP, it is "Avoided" while routers prefer other nodes, during a cordon or after it.
 	//
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
@@ -223,7 +223,7 @@ const (
 	StaysMovedOften       = "MovedOften"      // the address has moved often in the last minutes
 	StaysNoSharedSubnet   = "NoSharedSubnet"  // the other node could not pass packets to the owner
 	StaysUntested         = "Untested"        // the owner's test packets are lost, or cannot be sent
-	StaysAvoided          = "Avoided"         // with BGP, the return of traffic after a cordon might break connections
+	StaysAvoided          = "Avoided"         // with BGP, the node is cordoned, or the return of traffic might break connections
 	StaysPacketsRewritten = ReasonPacketsRewritten
 )
 

@@ -39,21 +39,27 @@ func (c *Client) AnnouncementSlices() cache.SharedIndexInformer {
 	return informer(c.Herald, ResourceAnnouncementSlices, "", &v1beta1.AnnouncementSlice{}, everything)
 }
 
-// AnnouncedBy returns the addresses that a node announced by ARP or NDP according to its speaker's last report, and whether the node could serve
-// Services then. It ignores what was the same before earliest.
-func (c *Client) AnnouncedBy(ctx context.Context, node string, earliest time.Time) (out []netip.Addr, served bool, err error) {
+// LastReport is what a speaker needs to know of the one that ran on its node before.
+type LastReport struct {
+	Owned   []netip.Addr // announced by ARP or NDP
+	Avoided []netip.Addr // announced by BGP so that routers prefer other nodes
+	Served  bool         // the node could serve Services
+}
+
+// LastReportOf reads what the speaker of a node has last reported. It ignores what was the same before earliest.
+func (c *Client) LastReportOf(ctx context.Context, node string, earliest time.Time) (last LastReport, err error) {
 	var speakers v1beta1.SpeakerList
 	if err := c.Herald.Get().Resource(ResourceSpeakers).Param("fieldSelector", fields.OneTermEqualSelector("metadata.name", node).String()).Do(ctx).Into(&speakers); err != nil {
-		return nil, false, fmt.Errorf("read the Speaker of node %s: %w", node, err)
+		return LastReport{}, fmt.Errorf("read the Speaker of node %s: %w", node, err)
 	}
 	for _, s := range speakers.Items {
 		path := meta.FindStatusCondition(s.Status.Conditions, v1beta1.SpeakerServicePathHealthy)
-		served = path != nil && path.Reason != v1beta1.ReasonStarting && !path.LastTransitionTime.Time.Before(earliest)
+		last.Served = path != nil && path.Reason != v1beta1.ReasonStarting && !path.LastTransitionTime.Time.Before(earliest)
 	}
 	var list v1beta1.AnnouncementSliceList
 	selector := fields.OneTermEqualSelector("nodeName", node).String()
 	if err := c.Herald.Get().Resource(ResourceAnnouncementSlices).Param("fieldSelector", selector).Do(ctx).Into(&list); err != nil {
-		return nil, false, fmt.Errorf("list the AnnouncementSlices of node %s: %w", node, err)
+		return LastReport{}, fmt.Errorf("list the AnnouncementSlices of node %s: %w", node, err)
 	}
 	for _, s := range list.Items {
 		for _, a := range s.Announcements {
@@ -61,13 +67,16 @@ func (c *Client) AnnouncedBy(ctx context.Context, node string, earliest time.Tim
 			if err != nil || a.Role != v1beta1.RoleOwner || a.Since.Time.Before(earliest) {
 				continue
 			}
-			served = true // perhaps, the service proxy has no health check
-			if a.Protocol == v1beta1.ProtocolL2 {
-				out = append(out, addr)
+			last.Served = true // perhaps, the service proxy has no health check
+			switch {
+			case a.Protocol == v1beta1.ProtocolL2:
+				last.Owned = append(last.Owned, addr)
+			case a.Stays == v1beta1.StaysAvoided:
+				last.Avoided = append(last.Avoided, addr)
 			}
 		}
 	}
-	return out, served, nil
+	return last, nil
 }
 
 // ownObjects contains the objects that a speaker writes about itself: the cached versions, or its own last writes if the cache

@@ -86,7 +86,7 @@ func shows(api *kubetest.API, uid types.UID, want map[netip.Addr][]v1beta1.Annou
 		}
 		for _, a := range s.Announcements {
 			n++
-			if addr, err := netip.ParseAddr(a.Address); err != nil || len(want[addr]) == 0 || want[addr][0].Role != a.Role {
+			if addr, err := netip.ParseAddr(a.Address); err != nil || len(want[addr]) == 0 || want[addr][0].Role != a.Role || want[addr][0].Stays != a.Stays {
 				return false
 			}
 		}
@@ -141,7 +141,7 @@ func TestAttemptsAreReportedBesideAnnouncements(t *testing.T) {
 	})
 }
 
-func TestAnnouncedByReturnsAddressesOfLastReport(t *testing.T) {
+func TestLastReportHasOwnedAndAvoidedAddresses(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		api := kubetest.New(t)
 		began := time.Now().Add(-time.Second)
@@ -154,23 +154,27 @@ func TestAnnouncedByReturnsAddressesOfLastReport(t *testing.T) {
 		wait.For(t, "everything is reported", func() bool { return shows(api, nodeUID, all) })
 		check := func(node string, earliest time.Time, want string) {
 			t.Helper()
-			addrs, announces, err := api.Client().AnnouncedBy(t.Context(), node, earliest)
-			if got := fmt.Sprint(addrs, announces); err != nil || got != want {
+			last, err := api.Client().LastReportOf(t.Context(), node, earliest)
+			if got := fmt.Sprint(last.Owned, last.Avoided, last.Served); err != nil || got != want {
 				t.Errorf("%s has announced %v since %s, error %v; want %s", node, got, earliest, err, want)
 			}
 		}
-		check("n1", began, "[10.0.0.0] true")
-		check("n1", time.Now().Add(time.Second), "[] false") // its kernel has started since then
-		check("n2", began, "[] false")
+		check("n1", began, "[10.0.0.0] [] true")
+		check("n1", time.Now().Add(time.Second), "[] [] false") // its kernel has started since then
+		check("n2", began, "[] [] false")
 		layer2 := netip.MustParseAddr("10.0.0.0")
 		delete(all, layer2)
 		r.SetAnnouncements(map[netip.Addr][]v1beta1.Announcement{layer2: nil})
 		wait.For(t, "only BGP and a stand-in are left", func() bool { return shows(api, nodeUID, all) })
-		check("n1", began, "[] true")
+		check("n1", began, "[] [] true")
+		all[netip.MustParseAddr("10.0.0.2")][0].Stays = v1beta1.StaysAvoided
+		r.SetAnnouncements(all)
+		wait.For(t, "routers avoid the node", func() bool { return shows(api, nodeUID, all) })
+		check("n1", began, "[] [10.0.0.2] true")
 
 		// The node was drained. It could serve Services unless it had just started.
 		r.SetAnnouncements(map[netip.Addr][]v1beta1.Announcement{netip.MustParseAddr("10.0.0.1"): nil, netip.MustParseAddr("10.0.0.2"): nil})
-		for reason, want := range map[string]string{v1beta1.ReasonStarting: "[] false", "Healthy": "[] true"} {
+		for reason, want := range map[string]string{v1beta1.ReasonStarting: "[] [] false", "Healthy": "[] [] true"} {
 			path := metav1.Condition{Type: v1beta1.SpeakerServicePathHealthy, Status: metav1.ConditionUnknown, Reason: reason, Message: "m"}
 			r.SetStatus(nodeUID, v1beta1.SpeakerStatus{Version: "v1", Conditions: []metav1.Condition{path}})
 			wait.For(t, "it is reported that the node can serve, or not", func() bool {

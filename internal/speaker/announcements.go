@@ -51,10 +51,10 @@ func (s *shared) announcements(addr netip.Addr, conflicts []layer2.Conflict, ses
 			report(lost[i:i+1], none(unserved(s.state, lost[i], addr)))
 		}
 	}
-	if s.routes.Announces(addr) {
+	if s.routes.Announces(addr) || s.routes.Yields(addr) { // a resumed yield comes before its route
 		served, _ := s.state.Divide(s.node, addr, holders)
 		a := v1beta1.Announcement{Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolBGP, Peers: s.routes.Receivers(addr, sessions)}
-		if s.routes.IsStillAvoided(addr) {
+		if s.routes.Yields(addr) {
 			a.Stays = v1beta1.StaysAvoided
 		}
 		report(served, a)

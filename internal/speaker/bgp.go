@@ -80,7 +80,7 @@ func (b *bgpPart) update(c *changes) time.Time {
 		}
 		b.routes.SetPeers(names)
 	}
-	if b.routes.NeedsEntries() {
+	if b.routes.NeedsEntries() && b.reporter != nil { // without reports, the next speaker would end a yield without a test
 		b.routes.SetEntries(b.steeringEntries())
 	}
 	evaluated := b.routes.Pending()

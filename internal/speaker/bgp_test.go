@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/layer2"
 )
 
@@ -131,6 +132,53 @@ func TestDrainedNodeLowersItsRoutesBeforeItWithdrawsThem(t *testing.T) {
 		w.node(readyNode("n1", "192.0.2.11"))
 		tells("when it is over", time.Second, "[192.0.2.100/32: all]")
 	})
+}
+
+// The speaker can restart again before it has announced anything.
+func TestResumedYieldIsReportedWhileRoutesWait(t *testing.T) {
+	addr := netip.MustParseAddr("192.0.2.100")
+	routers, reported := &fakeBGP{}, &shownReport{}
+	l := speakingLoop(t, routers, false)
+	l.ring.(*fakeRing).ready = nil
+	l.ReportTo(reported, "v9")
+	l.Resume(kube.LastReport{Avoided: []netip.Addr{addr}})
+	l.SteerBy(&fakeSteering{status: starting})
+	isAvoided := func(a v1beta1.Announcement) bool { return a.Stays == v1beta1.StaysAvoided }
+	for _, want := range []string{"[]", "[192.0.2.100/32: all pref=0 communities=[4294901760]]"} {
+		l.step()
+		if got := fmt.Sprint(shown(routers.told)); got != want || !slices.ContainsFunc(reported.about[addr], isAvoided) {
+			t.Errorf("routers receive %s, want %s; the report is %+v", got, want, reported.about[addr])
+		}
+		l.holdBack = time.Now()
+	}
+}
+
+// With a ConfigMap, a speaker writes no reports from which the next one could resume.
+func TestOnlyASpeakerThatReportsAsksToYield(t *testing.T) {
+	for _, reports := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorldWith(t, func(l *Loop) {
+				l.SpeakBGP(&fakeBGP{}, time.Second)
+				l.SteerBy(&fakeSteering{status: steers})
+				if reports {
+					l.ReportTo(&shownReport{}, "v9")
+				}
+			})
+			w.peerWith(router("tor", "192.0.2.1"))
+			w.serve("shop", anywhere("192.0.2.100"))
+			n2 := alive("n2", on("eth0", "192.0.2.0/24"))
+			n2.Health.Steers, n2.Health.Interfaces[0].IPv4 = true, netip.MustParseAddr("192.0.2.12")
+			w.ring.become(nil, n2)
+			time.Sleep(steeringPatience) // driven time
+			n1 := readyNode("n1", "192.0.2.11")
+			n1.Spec.Unschedulable = true
+			w.node(n1)
+			synctest.Wait()
+			if asks := w.ring.offered().WantsTest; asks != reports {
+				t.Errorf("the speaker reports: %t, and asks for a test: %t", reports, asks)
+			}
+		})
+	}
 }
 
 // Other nodes only withdraw an address in favor of this one if it has a BGP session.

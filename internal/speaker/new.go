@@ -108,5 +108,10 @@ func New(c Config) *Loop {
 	return l
 }
 
-// Resume sets the addresses that this node announced before its speaker was restarted, see [owner.Planner.Resume]. It must be called before Run.
-func (l *Loop) Resume(addrs []netip.Addr) { l.owner.Resume(addrs) }
+// Resume makes the loop continue with the announcements of this node's previous speaker. It must be called before Run.
+func (l *Loop) Resume(last kube.LastReport) {
+	l.owner.Resume(last.Owned)
+	if !l.observes { // else routers have no route from this node
+		l.routes.Resume(last.Avoided)
+	}
+}

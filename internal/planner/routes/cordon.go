@@ -15,6 +15,15 @@ import (
 // Routers redistribute the traffic of all nodes when a node begins to yield, and again when it stops. So both changes wait for the
 // same evidence. The node asks all nodes to test their connections, until all pass at the same time.
 
+// Resume sets the addresses for which this node yielded before its speaker was restarted. Routers may still have those routes.
+func (r *Planner) Resume(addrs []netip.Addr) {
+	for _, addr := range addrs {
+		r.pending[addr], r.unreported[addr] = struct{}{}, struct{}{}
+		r.yields[addr] = true
+		r.overdue[addr] = true // if it has UDP or affinity, clients have had time to begin sessions
+	}
+}
+
 // NeedsEntries reports whether SetEntries must be called before the next Update.
 func (r *Planner) NeedsEntries() bool {
 	return r.cluster.Nodes[r.cluster.Self].Cordoned || len(r.yields) > 0
@@ -66,20 +75,21 @@ func (r *Planner) verdictOfAll() network.TestResult {
 // updateYields updates whether routers are to prefer other nodes for an address.
 func (r *Planner) updateYields(addr netip.Addr) {
 	delete(r.waiting, addr)
-	if r.yields[addr] {
-		r.unreported[addr] = struct{}{} // see IsStillAvoided
-	}
 	r.updateOverdue(addr)
+	yielded := r.yields[addr]
 	switch should := r.hasBetterNode(addr) && r.cluster.SurvivesMoves(addr); {
 	case !r.hasOwnRoute(addr):
 		delete(r.yields, addr)
-	case should == r.yields[addr] || r.overdue[addr]:
+	case should == yielded || r.overdue[addr]:
 	case r.verdict != network.Passed:
 		r.waiting[addr] = struct{}{}
 	case should:
 		r.yields[addr] = true
 	default:
 		delete(r.yields, addr)
+	}
+	if r.yields[addr] != yielded {
+		r.unreported[addr] = struct{}{}
 	}
 }
 
@@ -94,10 +104,8 @@ func (r *Planner) updateOverdue(addr netip.Addr) {
 	}
 }
 
-// IsStillAvoided reports whether this node yields for an address although its cordon has ended.
-func (r *Planner) IsStillAvoided(addr netip.Addr) bool {
-	return r.yields[addr] && !r.cluster.Nodes[r.cluster.Self].Cordoned
-}
+// Yields reports whether this node yields for an address.
+func (r *Planner) Yields(addr netip.Addr) bool { return r.yields[addr] }
 
 // WantsTest returns this node's value of network.Health.WantsTest.
 func (r *Planner) WantsTest() bool { return r.allSteer && len(r.waiting) > 0 }

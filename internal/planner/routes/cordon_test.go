@@ -75,6 +75,17 @@ func (r *rack) isAvoided(cordoned ...string) bool {
 	return r.isLeaving(netip.PrefixFrom(shopAddress, 32))
 }
 
+// restart replaces the planner, and gives the new one what the old one has reported.
+func (r *rack) restart() {
+	old := r.speaker
+	r.speaker = of(cluster.New("n1"))
+	r.SetConfig(old.Config)
+	if old.Yields(shopAddress) {
+		r.Resume([]netip.Addr{shopAddress})
+	}
+	r.members[0].Health.WantsTest, r.members[0].Health.Test = false, network.NoResult
+}
+
 func (r *rack) isLeaving(prefix netip.Prefix) bool {
 	return r.Routes()[prefix][0].Equal(network.Route{}.Leaving())
 }
@@ -84,7 +95,7 @@ func TestRoutersPreferOtherNodesToACordonedOne(t *testing.T) {
 	if r.isAvoided("n2") || r.isAvoided("n1", "n2") || !r.isAvoided("n1") {
 		t.Error("n1 must be avoided exactly if it is cordoned and n2 is not")
 	}
-	if r.WantsTest() || r.IsStillAvoided(shopAddress) {
+	if r.WantsTest() {
 		t.Error("n1 is avoided for its cordon, and still waits for something")
 	}
 	if r.members[1].Health.Steers = false; !r.isAvoided("n1") {
@@ -138,16 +149,39 @@ func TestTrafficReturnsAfterACordonOnlyIfItSurvives(t *testing.T) {
 	for story, suffer := range obstacles {
 		r := newRack(t)
 		r.isAvoided("n1")
-		r.TakeUnreported()
 		if suffer(r, true); !r.isAvoided() {
 			t.Errorf("%s: traffic returns to n1", story)
 		}
-		if _, isDue := r.TakeUnreported()[shopAddress]; !isDue || !r.IsStillAvoided(shopAddress) {
-			t.Errorf("%s: n1 does not report that it is still avoided", story)
+		if r.restart(); !r.isAvoided() {
+			t.Errorf("%s: traffic returns to n1 when its speaker restarts", story)
 		}
 		if suffer(r, false); r.isAvoided() || r.WantsTest() {
 			t.Errorf("%s: n1 still waits when that is over", story)
 		}
+	}
+}
+
+func TestResumedYieldOutlastsTheTimeBeforeTheNodeHasJoined(t *testing.T) {
+	r := newRack(t)
+	r.isAvoided("n1")
+	r.restart()
+	r.SetNodes(nodeFacts(readyNode("n1"), readyNode("n2")))
+	r.SetService(key("shop"), clustertest.WithPods(r.shop, "a@n1", "b@n2"))
+	r.Changed(r.State.Update(epoch))
+	r.SetEntries([]string{"eth0"})
+	if r.Planner.Update(epoch); !r.isLeaving(netip.PrefixFrom(shopAddress, 32)) {
+		t.Error("traffic returns to n1, which knows no node that could fail the test")
+	}
+}
+
+func TestYieldEndsWithItsRoute(t *testing.T) {
+	r := newRack(t)
+	gone := netip.MustParseAddr("192.0.2.2")
+	r.Resume([]netip.Addr{gone})
+	r.TakeUnreported()
+	r.isAvoided()
+	if _, isDue := r.TakeUnreported()[gone]; r.Yields(gone) || !isDue {
+		t.Error("n1 yields for an address without a Service, or does not report the end")
 	}
 }
 
@@ -185,8 +219,11 @@ func TestTrafficWithSessionsNeverReturnsLate(t *testing.T) {
 					if suffer(r, false); !r.isAvoided(cordoned...) || !r.isAvoided() {
 						t.Error("traffic returns to n1 after sessions have begun")
 					}
-					if r.WantsTest() || !r.IsStillAvoided(shopAddress) {
-						t.Error("n1 asks for tests in vain, or does not report that it is avoided")
+					if r.restart(); !r.isAvoided() {
+						t.Error("traffic returns to n1 when its speaker restarts")
+					}
+					if r.WantsTest() {
+						t.Error("n1 asks for tests in vain")
 					}
 					if r.shop = before; r.isAvoided() {
 						t.Error("n1 is still avoided although the edit is undone")
