@@ -89,7 +89,7 @@ func (b *bgpPart) update(c *changes) time.Time {
 		b.applied, b.stale, c.moved = true, true, true
 	}
 	if b.stale {
-		b.updateSessions()
+		b.updateSessions(c)
 	}
 	for _, addr := range evaluated {
 		var services []types.NamespacedName

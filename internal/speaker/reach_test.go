@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/network"
@@ -108,6 +110,31 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		synctest.Wait()
 		if got := driver.tries(); got != "" {
 			t.Errorf("a single node tries %s", got)
+		}
+	})
+}
+
+// With policy Local and no pod here, this node announces nothing that the session would change.
+func TestRoutedAddressIsTriedWhileThereIsASession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		driver, routers := &fakeReach{}, &fakeBGP{changed: make(chan struct{}, 1)}
+		w := newWorldWith(t, func(l *Loop) {
+			l.TryAddresses(driver)
+			l.SpeakBGP(routers, time.Second)
+		})
+		w.peerWith(router("tor", "192.0.2.1"))
+		w.configure(func(r *config.Resources) { r.L2Advertisements = nil })
+		web := local("n2", "192.0.2.100")
+		web.TCPPorts = []uint16{80}
+		w.serve("web", web)
+		w.ring.become(nil, alive("n2", on("eth0", "192.0.2.0/24")))
+		time.Sleep(time.Minute) // driven time
+		for _, state := range []bgp.State{bgp.Established, bgp.Idle} {
+			routers.become(bgp.Session{Peer: "tor", Address: netip.MustParseAddr("192.0.2.1"), State: state})
+			synctest.Wait()
+			if got := driver.tries(); (got != "") != (state == bgp.Established) {
+				t.Errorf("the session is %s, and n1 tries %q", state, got)
+			}
 		}
 	})
 }

@@ -52,12 +52,13 @@ func (b *bgpPart) addStatus(s *v1beta1.SpeakerStatus) {
 }
 
 // updateSessions reads the sessions, and records an event for each that was established or ended.
-func (b *bgpPart) updateSessions() {
+func (b *bgpPart) updateSessions(c *changes) {
 	before := b.published.sessions
 	b.sessions, b.stale = b.driver.Sessions(), false
 	now := b.established()
 	b.published.sessions = now
-	if !maps.EqualFunc(before, now, func(x, y bgp.Session) bool { return slices.Equal(x.Families, y.Families) }) {
+	same := func(x, y bgp.Session) bool { return x.Address == y.Address && slices.Equal(x.Families, y.Families) }
+	if c.sessions = !maps.EqualFunc(before, now, same); c.sessions {
 		b.routes.SessionsChanged()
 	}
 	for _, s := range b.sessions {
