@@ -98,10 +98,11 @@ func claimOfCondition(svc *corev1.Service) claim {
 
 // compare returns a violation if a claim about a Service is false. Herald need not know of addresses that it cannot try: those of
 // IPv6 with BGP, because the session with the lab's router uses IPv4. Nor can a second rack try any, because
-// its BGP peer is in the subnet of the first.
+// its BGP peer is in the subnet of the first. With BGP, AllNodes and affinity, each node can get all its own attempts back.
 func (p *player) compare(s loadBalancer, c claim, failed failures) error {
 	tried := slices.DeleteFunc(slices.Clone(s.addrs), func(a netip.Addr) bool { return p.BGP && a.Is6() })
-	mustKnow := len(tried) == len(s.addrs) && len(p.SecondRack) == 0
+	mayReturn := p.BGP && s.AllNodes && s.Affinity
+	mustKnow := len(tried) == len(s.addrs) && len(p.SecondRack) == 0 && !mayReturn
 	if failed.of(s.addrs) == nil && (c.alarm || mustKnow && !c.fine) {
 		return violation{symptom: falseAlarm, service: s.Service, details: fmt.Sprintf("all clients reach %s, but %s", s.Name, c.text)}
 	}
