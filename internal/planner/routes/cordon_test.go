@@ -148,9 +148,13 @@ var obstacles = map[string]func(r *rack, does bool){
 func TestTrafficReturnsAfterACordonOnlyIfItSurvives(t *testing.T) {
 	for story, suffer := range obstacles {
 		r := newRack(t)
+		r.TakeUnreported()
 		r.isAvoided("n1")
 		if suffer(r, true); !r.isAvoided() {
 			t.Errorf("%s: traffic returns to n1", story)
+		}
+		if _, isDue := r.TakeUnreported()[shopAddress]; !isDue || !r.Yields(shopAddress) {
+			t.Errorf("%s: n1 does not report that it is avoided", story)
 		}
 		if r.restart(); !r.isAvoided() {
 			t.Errorf("%s: traffic returns to n1 when its speaker restarts", story)
