@@ -342,8 +342,8 @@ func (p *process) connect() error {
 	return err
 }
 
-// lastReport returns what this node reported before its speaker started. It ignores what was before the kernel started, because no connection
-// has survived that.
+// lastReport returns what this node reported before its speaker started. It ignores what was before the kernel
+// started, because no connection has survived that.
 func (p *process) lastReport(ctx context.Context) (kube.LastReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

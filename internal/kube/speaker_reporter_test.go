@@ -86,7 +86,11 @@ func shows(api *kubetest.API, uid types.UID, want map[netip.Addr][]v1beta1.Annou
 		}
 		for _, a := range s.Announcements {
 			n++
-			if addr, err := netip.ParseAddr(a.Address); err != nil || len(want[addr]) == 0 || want[addr][0].Role != a.Role || want[addr][0].Stays != a.Stays {
+			addr, err := netip.ParseAddr(a.Address)
+			if err != nil || len(want[addr]) == 0 {
+				return false
+			}
+			if wanted := want[addr][0]; wanted.Role != a.Role || wanted.Stays != a.Stays {
 				return false
 			}
 		}
