@@ -20,6 +20,7 @@ func TestClientsLearnOfAShutdown(t *testing.T) {
 	belongsTo(t, timersPart)
 	t.Parallel()
 	l := install.Own(t, root, "e2e-shutdown", lab.Options{Light: *light, Nodes: 3, Network: options.Network, ProxyMode: options.ProxyMode})
+	l.LogIfFailed(t)
 	const connections = 400
 	ctx := t.Context()
 	must := func(err error) {

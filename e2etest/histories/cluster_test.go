@@ -89,7 +89,7 @@ func startCluster(t *testing.T, root string, h plan.History) *cluster {
 		Liveness:   []string{string(plan.Steering)}, // its restart is what ends the harm of outdated rules
 	})
 	c := &cluster{T: t, Cluster: h.Cluster, root: root, lab: own.Lab, kube: own.Kube}
-	t.Cleanup(c.logIfFailed)
+	own.LogIfFailed(t)
 	c.findNetworks()
 	c.prepareNetwork()
 	c.install(h.Start.Container)
@@ -299,19 +299,4 @@ func (c *cluster) run(host, name string, args ...string) {
 	c.Helper()
 	_, err := c.outputOn(host, name, args...)
 	c.check(err)
-}
-
-// logIfFailed logs the ends of the logs of Herald's pods, which are removed with the lab.
-func (c *cluster) logIfFailed() {
-	if !c.Failed() {
-		return
-	}
-	const lines = 100
-	files, _ := filepath.Glob(filepath.Join(filepath.Dir(c.lab.Logs("supervisor")), "pod-"+install.Namespace+"-*")) // the pattern is valid
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		all := strings.SplitAfter(string(text), "\n")
-		all = slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, " from=client-go ") }) // one for each watch
-		c.Logf("the end of %s (%v):\n%s", filepath.Base(file), err, strings.Join(all[max(0, len(all)-lines):], ""))
-	}
 }

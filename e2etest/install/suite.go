@@ -12,6 +12,8 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -187,6 +189,23 @@ func Own(t testing.TB, root, name string, o lab.Options, more ...string) *Suite 
 		t.Fatal(err)
 	}
 	return &Suite{Root: root, Lab: l, Kube: kube}
+}
+
+// LogIfFailed makes a test that fails log the ends of the logs of Herald's pods on a light lab. They are removed with the lab.
+func (s *Suite) LogIfFailed(t testing.TB) {
+	const lines = 100
+	t.Cleanup(func() {
+		if !t.Failed() {
+			return
+		}
+		files, _ := filepath.Glob(filepath.Join(filepath.Dir(s.Lab.Logs("supervisor")), "pod-"+Namespace+"-*")) // the pattern is valid
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			all := strings.SplitAfter(string(text), "\n")
+			all = slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, " from=client-go ") }) // one for each watch
+			t.Logf("the end of %s (%v):\n%s", filepath.Base(file), err, strings.Join(all[max(0, len(all)-lines):], ""))
+		}
+	})
 }
 
 // LabName returns the value of HERALD_LAB. If it is empty, it returns the prefix with a random number.
