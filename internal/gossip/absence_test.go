@@ -168,13 +168,14 @@ func TestAbsence(t *testing.T) {
 					}
 					s.do(r)
 					got := "gone"
-					for _, m := range r.Members() {
+					members, unattended := r.Nodes()
+					for _, m := range members {
 						got = map[bool]string{true: "away", false: "alive"}[m.Away]
 						for _, i := range m.Health.Interfaces {
 							got += " " + i.Name
 						}
 					}
-					for _, m := range r.Unattended() {
+					for _, m := range unattended {
 						got += ", unattended"
 						for _, i := range m.Health.Interfaces {
 							got += " " + i.Name
@@ -287,10 +288,11 @@ func TestReportedAbsence(t *testing.T) {
 					s.do(r)
 					synctest.Wait()
 					got := "gone"
-					for _, m := range r.Members() {
+					members, unattended := r.Nodes()
+					for _, m := range members {
 						got = map[bool]string{true: "away", false: "alive"}[m.Away]
 					}
-					if len(r.Unattended()) > 0 {
+					if len(unattended) > 0 {
 						got += ", unattended"
 					}
 					if got != s.want {

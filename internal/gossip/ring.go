@@ -179,26 +179,26 @@ func (r *Ring) SetServicePath(down, silent bool) {
 // Members returns the members that are alive or away, sorted by name. It includes this node after it has joined. This
 // node's health is the one that was sent to the others, so that all members evaluate it alike.
 func (r *Ring) Members() []Member {
+	members, _ := r.Nodes()
+	return members
+}
+
+// Nodes returns the Members, and the unattended nodes with their last known interfaces, sorted by name. Both are read at the same
+// time, so that a node whose speaker returns is never missing in both.
+func (r *Ring) Nodes() (members, unattendedNodes []Member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := r.absences.list(checking, away)
+	members = r.absences.list(checking, away)
 	for _, m := range r.members {
 		if m.Node == r.cfg.Node {
 			m.Health, m.Version = r.self.Health, r.self.Version
 		}
 		if r.absences.of(m.Node) == nil && !m.excerptOnly {
-			out = append(out, m.Member)
+			members = append(members, m.Member)
 		}
 	}
-	slices.SortFunc(out, func(x, y Member) int { return strings.Compare(x.Node, y.Node) })
-	return out
-}
-
-// Unattended returns the nodes that answer but have no speaker, sorted by name, with their last known interfaces.
-func (r *Ring) Unattended() []Member {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.absences.list(unattended)
+	slices.SortFunc(members, func(x, y Member) int { return strings.Compare(x.Node, y.Node) })
+	return members, r.absences.list(unattended)
 }
 
 // Changed receives a value when the results of Members, TakeClaims or Ready may have changed. Several changes can

@@ -157,10 +157,11 @@ func (l *Loop) readCluster() *changes {
 
 func (l *Loop) readMembers(c *changes) {
 	l.ringUnread = false
-	c.ring, c.members = true, l.ring.Members()
+	members, unattended := l.ring.Nodes()
+	c.ring, c.members = true, members
 	c.returned = returned(l.state.Members, c.members)
 	l.state.SetMembers(c.members)
-	l.serving.SetUnattended(l.ring.Unattended())
+	l.serving.SetUnattended(unattended)
 }
 
 // returned reports whether a member is back that may have announced something meanwhile. One that has just started has not reported its

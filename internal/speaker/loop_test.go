@@ -66,7 +66,7 @@ func (r *fakeRing) Members() []gossip.Member {
 	defer r.mu.Unlock()
 	return append([]gossip.Member{{Node: r.self, Health: r.health}}, r.others...)
 }
-func (r *fakeRing) Unattended() []gossip.Member       { return nil }
+func (r *fakeRing) Nodes() (_, _ []gossip.Member)     { return r.Members(), nil }
 func (r *fakeRing) Suspected() []string               { return nil }
 func (r *fakeRing) SuspectedChanged() <-chan struct{} { return nil }
 func (r *fakeRing) Claim(claims []gossip.Claim) {

@@ -25,7 +25,7 @@ type Ring interface {
 	Want([]gossip.Peer)
 	SetHealth(gossip.Health)
 	Members() []gossip.Member
-	Unattended() []gossip.Member
+	Nodes() (members, unattended []gossip.Member)
 	Claim([]gossip.Claim)
 	Forget([]netip.Addr)
 	TakeClaims() []gossip.Claim
