@@ -113,9 +113,11 @@ func (s Step) looksDead(c Connection) bool {
 }
 
 // mayStay reports whether nothing forces the address of a connection to move. Then Herald must not move it if that breaks the
-// connection. It cannot know of one that opens during the move.
+// connection. It cannot test one that opens during the move, or afterwards with an outdated ARP entry: see docs/steering.md,
+// "A network that changes packets".
 func (s Step) mayStay(c Connection) bool {
-	return s.is(MovePod, Cordon, Rollout, OldPodsEnd) && !c.Service.Local && c.Use != Fresh
+	opensLater := c.Use == Fresh || s.Missed
+	return s.is(MovePod, Cordon, Rollout, OldPodsEnd) && !c.Service.Local && !opensLater
 }
 
 // breaksNothing reports whether connections survive the step even if addresses move. The steering container promises that

@@ -6,6 +6,7 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 	on := func(kind Kind, nodes ...string) Event { return Event{Kind: kind, Nodes: nodes} }
 	frozen := func(p Process, nodes ...string) Event { return Event{Kind: Freeze, Process: p, Nodes: nodes} }
 	// The pods are on n1 and n2.
+	missed := Event{Kind: MovePod, Nodes: []string{"n2"}, To: "n4", Missed: true}
 	local := func(use Use, entries ...string) Connection {
 		return Connection{Service: Service{Local: true}, Use: use, Node: "n1", PodNode: "n1", Entries: entries}
 	}
@@ -56,6 +57,8 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"its pod has terminated", []Event{{Kind: Rollout}, {Kind: OldPodsEnd}}, old, Reset, Reset},
 		{"the address moves, and the switch rewrites it", []Event{{Kind: Move, To: "n2"}}, forwarded, Reset, Reset},
 		{"it could stay, and the switch rewrites it", []Event{on(Cordon, "n3")}, forwardedToOther, Reset, Alive},
+		{"it opens after a move that the router has missed", []Event{missed}, cluster(Busy, "n3", "n1", "n3", "n2"), Reset, Alive},
+		{"it opens after such a move, and the switch rewrites it", []Event{missed}, forwardedToOther, Reset, Reset},
 	} {
 		for container, want := range map[bool]Outcome{false: tc.without, true: tc.with} {
 			steps := History{Start: State{Container: container, Pods: []string{"n1", "n2"}}, Events: tc.events}.Steps()
