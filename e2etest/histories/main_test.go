@@ -26,7 +26,7 @@ import (
 )
 
 // fixedSeeds are played by default, and in CI.
-var fixedSeeds = []uint64{77101, 900002, 900004, 900001, 900003}
+var fixedSeeds = []uint64{77101, 900002, 900004, 900005, 900001, 900003}
 
 var (
 	newSeeds     = flag.Duration("new-seeds", 0, "for how long to play new seeds, after those of the known faults")

@@ -201,14 +201,11 @@ func (s *State) updateView(now time.Time) {
 		}
 		before := s.sight
 		if s.sight = s.countMembers(); s.sight == viewMajority && before != viewMajority {
-			s.Lost.At, s.Reunited = now, now
-			for _, g := range s.Gone {
-				g.Parted, g.Dead = true, false
-			}
+			s.reunite(now)
 		}
 		s.starting, s.Held, s.RewrittenAt = false, map[netip.Addr]struct{}{}, ""
 		for _, m := range s.Members {
-			s.starting = s.starting || !m.Away && !m.Offers()
+			s.starting = s.starting || isStarting(m)
 			if m.Health.SawRewrite {
 				s.RewrittenAt = min(cmp.Or(s.RewrittenAt, m.Node), m.Node)
 			}
@@ -221,6 +218,22 @@ func (s *State) updateView(now time.Time) {
 		s.view = viewMinority
 	}
 	s.Steady = s.view == viewMajority && !now.Before(s.Reunited.Add(PartingTime))
+}
+
+// isStarting reports whether a member has not reported its interfaces yet.
+func isStarting(m network.Member) bool { return !m.Away && !m.Offers() }
+
+// reunite notes that this node sees the majority again. It may have been cut off itself, so the missing nodes may be alive. But if
+// another speaker is starting, they may be booting too, without their connections and rules. Then the dead ones stay dead.
+func (s *State) reunite(now time.Time) {
+	s.Lost.At, s.Reunited = now, now
+	othersStart := false
+	for _, m := range s.Members {
+		othersStart = othersStart || m.Node != s.Self && isStarting(m)
+	}
+	for _, g := range s.Gone {
+		g.Parted, g.Dead = true, g.Dead && othersStart
+	}
 }
 
 // countMembers returns how much of the cluster this node sees. Only nodes count on which a speaker runs or is to run.

@@ -74,4 +74,17 @@ var recorded = map[uint64]History{
 			{Kind: NetworkFirst, Nodes: []string{"n2"}, Ends: true},
 		},
 	},
+	// n2 restores the majority before it has rules. The searches for the connections of n5 must not pass it yet.
+	900005: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3", "n4", "n5"}, Services: []Service{
+			{Name: "local-allnodes", Local: true, AllNodes: true, TCPOnly: true, IPv4: true, IPv6: true, Owner: "n1"},
+		}},
+		Start: State{Container: true, Pods: []string{"n1", "n2", "n3", "n5"}},
+		Events: []Event{
+			{Kind: PowerFailure, Nodes: []string{"n2", "n3", "n4"}},
+			{Kind: Drain, Nodes: []string{"n5"}},
+			{Kind: PowerFailure, Nodes: []string{"n2", "n3", "n4"}, Ends: true},
+			{Kind: Drain, Nodes: []string{"n5"}, Ends: true},
+		},
+	},
 }

@@ -40,6 +40,10 @@ func (p peer) hasLostLink() bool {
 	return len(p.Interfaces) < p.mostInterfaces || slices.ContainsFunc(p.Interfaces, func(i network.Interface) bool { return i.Silent })
 }
 
+// hasSteered reports whether the rules in a member's health are left from a speaker or container that has stopped. A speaker that
+// starts only assumes that its node has rules.
+func hasSteered(m network.Member) bool { return m.Away || m.Health.Outdated }
+
 // passingTime is how long a node can be missing from gossip after a fault of ten seconds, which TCP rides out.
 const passingTime = 15 * time.Second
 
@@ -55,7 +59,7 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 		switch {
 		case m.Health.Steers:
 			p.rules, p.unknownRules = m.Health.Rules, m.Health.Rules == network.NoRules
-		case !known && s.justStarted(now):
+		case !known && (s.justStarted(now) || hasSteered(m)):
 			p.rules = m.Health.Rules
 		default: // its container may have replaced them already. What suits earlier rules suits later ones too
 			p.rules = min(p.rules, m.Health.Rules)
@@ -71,6 +75,10 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 		return p
 	}
 	for _, g := range s.cluster.Gone {
+		_, known := before[g.Node]
+		if _, isBack := s.cluster.Members[g.Node]; isBack && !known {
+			continue // it counted as dead, so its last health is outdated
+		}
 		if may, _ := s.cluster.MayServe(g); may {
 			p, passed := updated(g.Member, false), g.Lost.At.Add(passingTime)
 			if s.isLeftBehind(g, now, soon) {
