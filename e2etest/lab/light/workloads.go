@@ -88,8 +88,14 @@ func (c controllers) runDeployment(d *appsv1.Deployment, w workload, nodes []*co
 		c.deletePod(p)
 	}
 	edit(c.Server, w.status(), func(d *appsv1.Deployment) {
-		d.Status = appsv1.DeploymentStatus{ObservedGeneration: w.Generation, Replicas: int32(len(w.current) + len(w.outdated)), UpdatedReplicas: int32(min(wanted, len(w.current))),
-			ReadyReplicas: int32(ready), AvailableReplicas: int32(ready), Conditions: d.Status.Conditions}
+		d.Status = appsv1.DeploymentStatus{
+			ObservedGeneration: w.Generation,
+			Replicas:           int32(len(w.current) + len(w.outdated)),
+			UpdatedReplicas:    int32(min(wanted, len(w.current))),
+			ReadyReplicas:      int32(ready),
+			AvailableReplicas:  int32(ready),
+			Conditions:         d.Status.Conditions,
+		}
 	})
 }
 
@@ -120,8 +126,14 @@ func (c controllers) runDaemonSet(d *appsv1.DaemonSet, w workload, nodes []*core
 	}
 	edit(c.Server, w.status(), func(d *appsv1.DaemonSet) {
 		all := int32(len(nodes))
-		d.Status = appsv1.DaemonSetStatus{ObservedGeneration: w.Generation, DesiredNumberScheduled: all, CurrentNumberScheduled: all, UpdatedNumberScheduled: int32(updated),
-			NumberReady: int32(available), NumberAvailable: int32(available)}
+		d.Status = appsv1.DaemonSetStatus{
+			ObservedGeneration:     w.Generation,
+			DesiredNumberScheduled: all,
+			CurrentNumberScheduled: all,
+			UpdatedNumberScheduled: int32(updated),
+			NumberReady:            int32(available),
+			NumberAvailable:        int32(available),
+		}
 	})
 }
 
