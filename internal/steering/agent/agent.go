@@ -13,9 +13,11 @@ import (
 // renewInterval is the time between two requests that renew the rules.
 const renewInterval = 5 * time.Second
 
-// request is a speaker's message. Without a Table, it renews the rules of the last one.
+// request is a speaker's message. Without a Table, it renews the rules of the last one, unless it is Early.
 type request struct {
 	Table *steering.Table `json:"table,omitempty"`
+	// Early means that the rules need no renewal yet. That takes a transaction, for which the answer would wait.
+	Early bool `json:"early,omitempty"`
 	// Count requests the Connections. With Recount, the result of an earlier reading is not enough.
 	Count   bool `json:"count,omitempty"`
 	Recount bool `json:"recount,omitempty"`

@@ -217,9 +217,11 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 	out := json.NewEncoder(conn)
 	var sent *steering.Table
 	var failing time.Time // since when the kernel refuses; zero if it does not
+	var early bool        // see request
 	for {
 		var soon <-chan time.Time
 		if r, due := c.nextRequest(sent); due {
+			r.Early = early
 			if err := out.Encode(r); err != nil {
 				return err
 			}
@@ -248,8 +250,11 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-c.wake:
+			early = true
 		case <-soon:
+			early = false
 		case <-renew.C:
+			early = false
 		}
 	}
 }

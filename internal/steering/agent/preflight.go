@@ -14,9 +14,18 @@ import (
 
 // This file tests the traffic of the addresses that would leave this node by choice.
 
-// preflightPause limits the tests to a quarter of a core: the pause after one is this multiple of what it took. A longer pause
-// would delay the addresses whose pods move next.
-const preflightPause = 3
+// cpuBudget limits the tests to a quarter of a core. It allows a burst, because a drain replaces many pods within a moment.
+type cpuBudget struct {
+	refilled time.Time // when it will be full again
+}
+
+// spend returns the pause after a test that has used some CPU time.
+func (b *cpuBudget) spend(took time.Duration) time.Duration {
+	const refillFactor, burst = 4, time.Second
+	refill := max(0, time.Until(b.refilled)) + refillFactor*took
+	b.refilled = time.Now().Add(refill)
+	return max(0, refill-refillFactor*burst)
+}
 
 // setLeaving replaces the addresses that are to be tested. It is called with the lock held.
 func (s *server) setLeaving(leaving steering.Leaving) {
@@ -47,6 +56,7 @@ func (s *server) keepValid(findings steering.Preflight) {
 func (s *server) testLeaving(ctx context.Context) {
 	var again <-chan time.Time
 	var failed bool
+	var budget cpuBudget
 	for {
 		select {
 		case <-ctx.Done():
@@ -71,7 +81,7 @@ func (s *server) testLeaving(ctx context.Context) {
 		again = time.After(pauseAfter(renewInterval, took))
 		select {
 		case <-ctx.Done():
-		case <-time.After(preflightPause * took):
+		case <-time.After(budget.spend(took)):
 		}
 	}
 }

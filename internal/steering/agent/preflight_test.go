@@ -52,6 +52,44 @@ func TestAddressIsTestedEachTimeThatItWouldLeave(t *testing.T) {
 	})
 }
 
+// Connections that open before the move depend on the old owner.
+func TestAddressesOfADrainWaitOnlyForTheirTests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := &kernel{inherits: true}
+		p := newPod(t, k)
+		go p.server.updateLingering(t.Context())
+		p.Steer(tableWith("n2"))
+		p.after(renewInterval / 2)
+		k.change(func() { k.renewed = 0 })
+		for revision := range 10 {
+			p.Preflight(steering.Leaving{shop: revision})
+			p.expectFindings(t, "another pod is replaced", 0, steering.Preflight{shop: {Revision: revision}})
+		}
+		p.after(renewInterval)
+		k.change(func() {
+			if k.renewed != 1 {
+				t.Errorf("the rules were renewed %d times in one interval", k.renewed)
+			}
+		})
+	})
+}
+
+func TestEndlessTestsUseAQuarterOfACore(t *testing.T) {
+	for _, took := range []time.Duration{20 * time.Millisecond, 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			var budget cpuBudget
+			var used time.Duration
+			for began := time.Now(); time.Since(began) < time.Hour; used += took {
+				time.Sleep(took)
+				time.Sleep(budget.spend(took))
+			}
+			if used.Round(time.Minute) != 15*time.Minute {
+				t.Errorf("tests of %v have used %v in an hour", took, used)
+			}
+		})
+	}
+}
+
 func TestNoAddressPassesATestThatCannotRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &kernel{inherits: true, findings: steering.Preflight{mail: rewritten}, untestable: errors.New("no socket")}

@@ -258,23 +258,24 @@ func (s *server) apply(r request) (answer response, err error) {
 		}
 		return answer, disabled
 	}
-	renew := r.Table == nil
-	if renew || !probedAlike(s.table, *r.Table) {
+	hasTable := r.Table != nil
+	renew := !hasTable && (!r.Early || s.fault.Exists())
+	if renew || hasTable && !probedAlike(s.table, *r.Table) {
 		idle.Notify(s.unprobed) // it waits for the lock
 	}
-	if !renew {
+	if hasTable {
 		s.setTable(*r.Table)
 	}
 	if len(s.paths) > 0 {
 		idle.Notify(s.pathsDue)
 	}
-	if renew && s.tables == 0 { // the speaker only says that it leaves
+	if s.tables == 0 { // the speaker only says that it leaves
 		return answer, nil
 	}
-	if !renew || s.fault.Exists() || s.renew() != nil {
+	if hasTable || s.fault.Exists() || renew && s.renew() != nil {
 		err = s.applyTable()
 	}
-	if renew {
+	if !hasTable {
 		answer.Packets = s.packets
 	}
 	answer.PortUse = s.portUse
