@@ -169,7 +169,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	if o.ConfigSource == kube.ConfigFromCRD { // otherwise there are no CRDs for reports
-		p.addReports(ctx, loop)
+		p.addReports(loop)
 	}
 	loop.Run(ctx)
 	return ended(p.failed)
@@ -186,6 +186,7 @@ type process struct {
 	layer2  *layer2.Announcer
 	path    *kubeproxy.Prober
 	ready   readiness
+	last    *kube.LastReport // nil if it is unknown
 
 	parts   context.Context
 	stop    func() // cancels parts
@@ -229,6 +230,9 @@ func (p *process) readCluster(ctx context.Context) (netip.AddrPort, error) {
 		level.Warn(p.logger).Log("msg", "a speaker is expected on every node: cannot read where the DaemonSet runs them", "err", err)
 	}
 	p.cluster.Place(pods)
+	if p.ConfigSource == kube.ConfigFromCRD {
+		p.readLastReport(ctx)
+	}
 	return p.cluster.GossipAddr(ctx, p.bind, func(why error) {
 		p.ready.set(func() error { return why }, p.layer2.Ready)
 	})
@@ -312,14 +316,12 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 }
 
 // addReports makes the loop continue with what this node last reported, and report from then on.
-func (p *process) addReports(ctx context.Context, loop *speaker.Loop) {
-	last, err := p.lastReport(ctx)
-	if err != nil {
-		level.Warn(p.logger).Log("msg", "this node's previous announcements are unknown; connections may break unless another speaker remembers them", "err", err)
-	}
-	loop.Resume(last)
-	if err == nil && !last.Served && p.tryAddresses && uptime() < startTime {
-		loop.StartCarefully()
+func (p *process) addReports(loop *speaker.Loop) {
+	if p.last != nil {
+		loop.Resume(*p.last)
+		if !p.last.Served && p.tryAddresses && uptime() < startTime {
+			loop.StartCarefully()
+		}
 	}
 	reporter := kube.NewReporter(p.client, p.node, p.logger, p.reg)
 	p.running.Go(func() { reporter.Run(p.parts) })
@@ -342,12 +344,16 @@ func (p *process) connect() error {
 	return err
 }
 
-// lastReport returns what this node reported before its speaker started. It ignores what was before the kernel
+// readLastReport reads what this node reported before its speaker started. It ignores what was before the kernel
 // started, because no connection has survived that.
-func (p *process) lastReport(ctx context.Context) (kube.LastReport, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	return p.client.LastReportOf(ctx, p.node, time.Now().Add(-uptime()))
+func (p *process) readLastReport(ctx context.Context) {
+	last, err := p.client.LastReportOf(ctx, p.node, time.Now().Add(-uptime()))
+	if err == nil {
+		p.last = &last
+	} else if ctx.Err() == nil {
+		const msg = "this node's previous announcements are unknown; connections may break unless another speaker remembers them"
+		level.Warn(p.logger).Log("msg", msg, "err", err)
+	}
 }
 
 // startTime is how long after its start a node may not serve yet.

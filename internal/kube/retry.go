@@ -8,6 +8,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
@@ -27,6 +30,19 @@ func reconnecting(lw *cache.ListWatch, resource string) *cache.ListWatch {
 		ListWithContextFunc:  untilAnswered(resource, lw.ListWithContextFunc),
 		WatchFuncWithContext: untilAnswered(resource, lw.WatchFuncWithContext),
 	}
+}
+
+// awaitList lists some of Herald's objects. It repeats the request until an API server responds.
+func (c *Client) awaitList(ctx context.Context, resource string, selector fields.Selector, into runtime.Object) error {
+	list := untilAnswered(resource, func(ctx context.Context, o metav1.ListOptions) (rest.Result, error) {
+		result := c.Herald.Get().Resource(resource).Param("fieldSelector", o.FieldSelector).Do(ctx)
+		return result, result.Error()
+	})
+	result, err := list(ctx, metav1.ListOptions{FieldSelector: selector.String()})
+	if err != nil {
+		return err
+	}
+	return result.Into(into)
 }
 
 func untilAnswered[T any](resource string, call func(context.Context, metav1.ListOptions) (T, error)) func(context.Context, metav1.ListOptions) (T, error) {

@@ -47,9 +47,10 @@ type LastReport struct {
 }
 
 // LastReportOf reads what the speaker of a node has last reported. It ignores what was the same before earliest.
+// It waits for an API server: a speaker that took silence for an empty report would move traffic without a test.
 func (c *Client) LastReportOf(ctx context.Context, node string, earliest time.Time) (last LastReport, err error) {
 	var speakers v1beta1.SpeakerList
-	if err := c.Herald.Get().Resource(ResourceSpeakers).Param("fieldSelector", fields.OneTermEqualSelector("metadata.name", node).String()).Do(ctx).Into(&speakers); err != nil {
+	if err := c.awaitList(ctx, ResourceSpeakers, fields.OneTermEqualSelector("metadata.name", node), &speakers); err != nil {
 		return LastReport{}, fmt.Errorf("read the Speaker of node %s: %w", node, err)
 	}
 	for _, s := range speakers.Items {
@@ -57,8 +58,7 @@ func (c *Client) LastReportOf(ctx context.Context, node string, earliest time.Ti
 		last.Served = path != nil && path.Reason != v1beta1.ReasonStarting && !path.LastTransitionTime.Time.Before(earliest)
 	}
 	var list v1beta1.AnnouncementSliceList
-	selector := fields.OneTermEqualSelector("nodeName", node).String()
-	if err := c.Herald.Get().Resource(ResourceAnnouncementSlices).Param("fieldSelector", selector).Do(ctx).Into(&list); err != nil {
+	if err := c.awaitList(ctx, ResourceAnnouncementSlices, fields.OneTermEqualSelector("nodeName", node), &list); err != nil {
 		return LastReport{}, fmt.Errorf("list the AnnouncementSlices of node %s: %w", node, err)
 	}
 	for _, s := range list.Items {

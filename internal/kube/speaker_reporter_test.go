@@ -145,6 +145,21 @@ func TestAttemptsAreReportedBesideAnnouncements(t *testing.T) {
 	})
 }
 
+func TestLastReportIsReadAfterAnOutageOfTheAPIServer(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r, _ := report(t, api)
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		all := announced(0, 1)
+		r.SetAnnouncements(all)
+		wait.For(t, "the address is reported", func() bool { return shows(api, nodeUID, all) })
+		time.AfterFunc(time.Minute, api.Vanish())
+		if last, err := api.Client().LastReportOf(t.Context(), "n1", time.Time{}); err != nil || len(last.Owned) != 1 {
+			t.Errorf("the report is %+v, error %v; want one address", last, err)
+		}
+	})
+}
+
 func TestLastReportHasOwnedAndAvoidedAddresses(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		api := kubetest.New(t)
