@@ -184,6 +184,22 @@ func TestKernelThatLacksAnOptionIsLeftAlone(t *testing.T) {
 	})
 }
 
+func TestEarlyRequestRepeatsAChangeThatHasFailed(t *testing.T) {
+	k := &kernel{}
+	s := newServer(k, log.NewNopLogger())
+	s.handle(request{Table: &steering.Table{Self: "n1"}}, nil)
+	k.fails = errors.New("no memory")
+	_ = s.applyTable() // as after a round of probes
+	k.fails = nil
+	_, before := k.last()
+	for range 2 {
+		s.handle(request{Early: true}, nil)
+		if _, n := k.last(); n != before+1 {
+			t.Errorf("the change was repeated %d times, want once", n-before)
+		}
+	}
+}
+
 func TestUnansweredConnectionsBeginAgainWhenTheRulesOfKubeProxyReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &kernel{}

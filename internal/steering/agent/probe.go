@@ -153,6 +153,7 @@ func (s *server) applyTable() error {
 		table = table.Undistributed()
 	}
 	err := s.kernel.Apply(table)
+	s.unapplied = err != nil
 	if faultOf(err).Reason == v1beta1.ReasonKernelOptionMissing {
 		s.lacks, s.lacksUntil = err, time.Now().Add(optionPause)
 	}

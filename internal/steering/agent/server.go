@@ -106,6 +106,7 @@ type server struct {
 	unread      network.AddressFilter // addresses to which connections may linger since then
 	fault       steering.Fault        // of the last request
 	returnFault steering.Fault
+	unapplied   bool  // the kernel has refused the last change, perhaps between two requests
 	flushed     bool  // kube-proxy had no rules at the last request
 	lacks       error // says which option the kernel lacks; it is not asked again before lacksUntil
 	lacksUntil  time.Time
@@ -258,8 +259,8 @@ func (s *server) apply(r request) (answer response, err error) {
 		}
 		return answer, disabled
 	}
-	hasTable := r.Table != nil
-	renew := !hasTable && (!r.Early || s.fault.Exists())
+	hasTable, retries := r.Table != nil, s.fault.Exists() || s.unapplied
+	renew := !hasTable && (!r.Early || retries)
 	if renew || hasTable && !probedAlike(s.table, *r.Table) {
 		idle.Notify(s.unprobed) // it waits for the lock
 	}
@@ -272,7 +273,7 @@ func (s *server) apply(r request) (answer response, err error) {
 	if s.tables == 0 { // the speaker only says that it leaves
 		return answer, nil
 	}
-	if hasTable || s.fault.Exists() || renew && s.renew() != nil {
+	if hasTable || retries || renew && s.renew() != nil {
 		err = s.applyTable()
 	}
 	if !hasTable {
