@@ -197,7 +197,7 @@ func (g *generator) possible(e Event) bool {
 		needsAPI = e.Process != APIServer
 	}
 	switch {
-	case needsAPI && s.Frozen(APIServer):
+	case s.Frozen(APIServer) && (needsAPI || g.endsAllRoutes(e)):
 		return false
 	case e.Ends:
 		return true
@@ -229,6 +229,13 @@ func (g *generator) possible(e Event) bool {
 		return g.keepsMajority(e)
 	}
 	return len(e.Nodes) > 0 || e.Process == APIServer
+}
+
+// endsAllRoutes reports whether an event kills all speakers that can announce a Service with policy Local by BGP. They need the
+// API server to start again.
+func (g *generator) endsAllRoutes(e Event) bool {
+	goesOn := func(node string) bool { return g.state.Sound(node) && !e.on(node) }
+	return g.cluster.BGP && e.Kind == Kill && e.Process == Speaker && !slices.ContainsFunc(g.state.Pods, goesOn)
 }
 
 // keepsMajority reports whether an event disconnects some nodes, and more than half of all nodes stay connected.
