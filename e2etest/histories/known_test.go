@@ -7,19 +7,33 @@ import (
 	"heraldlb.io/herald/e2etest/histories/plan"
 )
 
-// knownFault is a fault of the steering container that histories are expected to find.
+// knownFault is a fault of Herald that histories are expected to find.
 type knownFault struct {
 	letter string
 	what   string
 	// seed is a history that always shows the fault. It is 0 if the fault depends on a race.
 	seed uint64
+	// plain is set if the fault also occurs without the steering container.
+	plain bool
 	// explains reports whether a violation after a step looks like the fault. It also hides other faults that look alike.
 	explains func(v violation, step plan.Step, c plan.Cluster) bool
 }
 
 // knownFaults is the table of expected failures. When you have fixed a fault, its seed fails until you delete its row. A violation
 // counts for the first row that explains it.
-var knownFaults []knownFault
+var knownFaults = []knownFault{{
+	letter: "A", seed: 1260, plain: true,
+	what: "a node that has lost the cluster takes the address of a speaker that hangs, and the stand-in does not take it back",
+	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
+		speakerHangs := step.Kind == plan.Freeze && step.Process == plan.Speaker && !step.Ends
+		return v.is(notServed) && speakerHangs && step.Before.Has(plan.LosePods)
+	},
+}}
+
+// plainFaults returns the known faults of an installation without the steering container.
+func plainFaults() []knownFault {
+	return slices.DeleteFunc(slices.Clone(knownFaults), func(f knownFault) bool { return !f.plain })
+}
 
 // seedsOfKnownFaults returns the seeds of the table, each once.
 func seedsOfKnownFaults() (seeds []uint64) {
@@ -32,18 +46,18 @@ func seedsOfKnownFaults() (seeds []uint64) {
 }
 
 // checkKnown fails the test for each violation that no known fault explains, and for each known fault that its seed does not show.
-func checkKnown(t *testing.T, h plan.History, found []violation) {
+func checkKnown(t *testing.T, known []knownFault, h plan.History, found []violation) {
 	steps, shown := h.Steps(), map[string]bool{}
 	for _, v := range found {
-		i := slices.IndexFunc(knownFaults, func(f knownFault) bool { return f.explains(v, steps[v.event-1], h.Cluster) })
+		i := slices.IndexFunc(known, func(f knownFault) bool { return f.explains(v, steps[v.event-1], h.Cluster) })
 		if i < 0 {
 			t.Error(v)
 			continue
 		}
-		shown[knownFaults[i].letter] = true
-		t.Logf("known fault %s: %v", knownFaults[i].letter, v)
+		shown[known[i].letter] = true
+		t.Logf("known fault %s: %v", known[i].letter, v)
 	}
-	for _, f := range knownFaults {
+	for _, f := range known {
 		if f.seed == h.Seed && f.seed != 0 && !shown[f.letter] {
 			t.Errorf("seed %d no longer shows fault %s (%s): if it is fixed, delete its row from knownFaults", h.Seed, f.letter, f.what)
 		}

@@ -99,13 +99,12 @@ func TestHistories(t *testing.T) {
 	for seed := range seeds() {
 		h := plan.Generate(seed)
 		start(fmt.Sprint("steering-", seed), func(t *testing.T) {
-			checkKnown(t, h, play(t, root, h))
+			checkKnown(t, knownFaults, h, play(t, root, h))
 		})
 		start(fmt.Sprint("plain-", seed), func(t *testing.T) {
 			long.Only(t) // it shows that the judges ask no more than the plain installation gives
-			for _, v := range play(t, root, h.WithoutContainer()) {
-				t.Error(v)
-			}
+			plain := h.WithoutContainer()
+			checkKnown(t, plainFaults(), plain, play(t, root, plain))
 		})
 	}
 	running.Wait()
