@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file parses the kernel's messages without allocating. A move waits for a reading of the whole table, and the decoders of
-// the netlink libraries take longer for that than the kernel.
+// This file parses the kernel's messages without allocating. A move waits for a reading of the whole table, and the decoder of
+// mdlayher/netlink, which copies each attribute, would take over a third of that time.
 
 // Positions of the kernel's information about a connection: the types of the nested attributes, with a byte for each.
 const (
