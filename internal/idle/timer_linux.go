@@ -16,6 +16,8 @@ import (
 // Timer calls a function when it fires, like [time.AfterFunc]. One goroutine calls the functions of all timers, so they
 // must not block.
 type Timer struct {
+	Gate Gate // delays the function; it must be set before the timer is
+
 	f       func()
 	running sync.Mutex // held while f runs
 
@@ -83,6 +85,7 @@ func fire(now time.Time) {
 }
 
 func (t *Timer) run() {
+	t.Gate.Pass()
 	t.running.Lock()
 	defer t.running.Unlock()
 	t.f()

@@ -31,7 +31,7 @@ type Announcer struct {
 	kick    chan struct{} // requests a reconciliation
 	changed chan struct{}
 
-	monitor *netmon.Monitor
+	monitor Monitor
 	node    node
 	watched atomic.Pointer[[]*port] // the ports; replaced, never changed
 
@@ -67,7 +67,8 @@ func New(c Config, logger log.Logger, reg prometheus.Registerer) *Announcer {
 		lastNeighbors: map[int]neighbors{},
 		listErr:       errors.New("the interfaces have not been listed yet"),
 	}
-	a.monitor = netmon.NewMonitor(logger, netmon.Hooks{Uses: a.uses, LinksChanged: a.reconcileSoon, AddressesChanged: a.notify})
+	hooks := netmon.Hooks{Uses: a.uses, LinksChanged: a.reconcileSoon, AddressesChanged: a.notify}
+	a.monitor = a.config.System.Monitor(logger, hooks)
 	a.node.addresses = a.monitor.Addresses()
 	a.metrics = newSeries(reg)
 	a.registerLive(reg)

@@ -1,6 +1,10 @@
 package layer2
 
-import "time"
+import (
+	"time"
+
+	"heraldlb.io/herald/internal/idle"
+)
 
 // Defaults of Config.
 const (
@@ -22,6 +26,10 @@ type Config struct {
 	// NoProbes disables the check whether another host uses an address. It is for links on which a device answers for
 	// every address, such as a router with proxy ARP.
 	NoProbes bool
+
+	// These are nil outside of simulations.
+	System System
+	Gate   idle.Gate
 }
 
 func (c Config) withDefaults() Config {
@@ -30,6 +38,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Refresh <= 0 {
 		c.Refresh = DefaultRefresh
+	}
+	if c.System == nil {
+		c.System = linux{}
 	}
 	return c
 }

@@ -199,16 +199,16 @@ func TestMACVLANAnswersOnlyForItself(t *testing.T) {
 	}
 
 	// Frames for the MACVLAN or a VLAN are no sign of life on the parent interface.
-	below, err := openPolledSocket(linkOf(t, "lan0").Attrs().Index, protocolARP)
+	below, err := linux{}.OpenPolled(linkOf(t, "lan0").Attrs().Index, protocolARP.etherType(), protocolARP.direct())
 	check(t, err)
-	defer below.close()
+	defer below.Close()
 	w := n.tap("lan0")
 	var heard []MAC
 	for _, to := range []net.HardwareAddr{mac, ourMAC} {
 		w.send(appendARP(nil, hw(to), hw(theirMAC), arpReply, hw(theirMAC), netip.MustParseAddr("192.0.2.2"), hw(to), netip.MustParseAddr("192.0.2.11")))
 	}
 	wait.For(t, "the interface below is heard on", func() bool {
-		below.read(func(frame []byte) { heard = append(heard, MAC(frame)) })
+		below.Poll(func(frame []byte) { heard = append(heard, MAC(frame)) })
 		return slices.Contains(heard, hw(ourMAC))
 	})
 	if slices.Contains(heard, hw(mac)) {

@@ -104,14 +104,14 @@ func (a *Announcer) readCounters() {
 }
 
 // readCounters adds the kernel's counters of a socket.
-func (m *series) readCounters(proto protocol, s *socket) {
-	passed, dropped := s.counts()
+func (m *series) readCounters(proto protocol, s Socket) {
+	passed, dropped := s.Counts()
 	m.passed[proto].Add(uint64(passed))
 	m.dropped[proto].Add(uint64(dropped))
 }
 
 // closeSocket closes a socket after adding its counters.
-func (m *series) closeSocket(proto protocol, s *socket) {
+func (m *series) closeSocket(proto protocol, s Socket) {
 	m.readCounters(proto, s)
-	s.close()
+	s.Close()
 }

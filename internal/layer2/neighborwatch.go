@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"heraldlb.io/herald/internal/idle"
-	"heraldlb.io/herald/internal/netmon"
 )
 
 // watchNeighbors checks the links of all ports for signs of life until ctx is done. They share one timer, because
@@ -25,6 +24,7 @@ func (a *Announcer) watchNeighbors(ctx context.Context) {
 		}
 		timer.Set(wait)
 	})
+	timer.Gate = a.config.Gate
 	timer.Set(0)
 	<-ctx.Done()
 	timer.Stop()
@@ -91,7 +91,7 @@ func (p *port) pollNeighbors(b []byte) (open bool) {
 	var introduced []host
 	p.reading.Lock()
 	if open = p.openPolled(); open {
-		p.polled.read(func(frame []byte) {
+		p.polled.Poll(func(frame []byte) {
 			m, ok := p.node.receive(frame)
 			if !ok {
 				return
@@ -121,12 +121,13 @@ func (p *port) openPolled() bool {
 	proto := protocolOf(from)
 	works := from.IsValid() && p.sockets[proto] != nil
 	p.mu.RUnlock()
-	if p.polled != nil && (!works || p.polled.proto != proto) {
-		p.polled.close()
+	if p.polled != nil && (!works || p.polls != proto) {
+		p.polled.Close()
 		p.polled = nil
 	}
 	if p.polled == nil && works && !p.closed {
-		p.polled, _ = openPolledSocket(p.link.Index, proto) // retried by the next check
+		p.polls = proto
+		p.polled, _ = p.config.System.OpenPolled(p.link.Index, proto.etherType(), proto.direct()) // retried by the next check
 	}
 	return p.polled != nil
 }
@@ -190,7 +191,7 @@ func (p *port) findNeighbors(b []byte) {
 		return
 	}
 	proto := protocolOf(from)
-	if gw := netmon.Gateway(p.link.Index, from.Is4()); gw.IsValid() {
+	if gw := p.config.System.Gateway(p.link.Index, from.Is4()); gw.IsValid() {
 		p.mu.Lock()
 		p.router = gw
 		p.mu.Unlock()

@@ -22,7 +22,7 @@ type port struct {
 	node    *node
 	hooks   hooks
 
-	sockets [protocols]*socket // nil if not open; guarded by mu
+	sockets [protocols]Socket // nil if not open; guarded by mu
 	running sync.WaitGroup
 
 	mu           sync.RWMutex
@@ -38,8 +38,9 @@ type port struct {
 	router       netip.Addr // as of the last search for neighbors
 	lastRun      time.Time  // when the port last ran
 
-	reading sync.Mutex    // guards polled and closed; it is locked before mu
-	polled  *polledSocket // nil: not open
+	reading sync.Mutex   // guards polled, polls and closed; it is locked before mu
+	polled  PolledSocket // for packets that are sent to this host alone; nil if not open
+	polls   protocol     // of polled
 	closed  bool
 
 	groups *groups
@@ -109,20 +110,20 @@ func (p *port) newQueue() *queue {
 
 // backlog reports whether a socket has received frames that were not handled yet. Called with the lock held.
 func (p *port) backlog() bool {
-	return slices.ContainsFunc(p.sockets[:], func(s *socket) bool { return s != nil && s.inbox.Unread() })
+	return slices.ContainsFunc(p.sockets[:], func(s Socket) bool { return s != nil && s.Unread() })
 }
 
 // open opens the socket of a protocol and starts answering. It announces the port's addresses of that family.
 func (p *port) open(proto protocol) error {
-	s, err := openSocket(p.link, proto.etherType(), proto.program(&p.filters[proto]))
+	s, err := p.config.System.Open(p.link, proto.etherType(), proto.program(&p.filters[proto]))
 	if err != nil {
 		return err
 	}
 	p.mu.Lock()
 	if proto == protocolNDP && p.allMulticast {
-		if err := s.allMulticast(p.link.Index); err != nil {
+		if err := s.AllMulticast(); err != nil {
 			p.mu.Unlock()
-			s.close()
+			s.Close()
 			return err
 		}
 	}
@@ -133,12 +134,12 @@ func (p *port) open(proto protocol) error {
 		}
 	}
 	p.mu.Unlock()
-	p.running.Go(func() { p.dropSocket(proto, s, s.read(p.handler())) })
+	p.running.Go(func() { p.dropSocket(proto, s, s.Read(p.handler())) })
 	return nil
 }
 
 // dropSocket gives up a socket that failed, unless it was replaced or closed already.
-func (p *port) dropSocket(proto protocol, s *socket, err error) {
+func (p *port) dropSocket(proto protocol, s Socket, err error) {
 	p.mu.Lock()
 	current := p.sockets[proto] == s
 	if current {
@@ -178,7 +179,7 @@ func (p *port) close() {
 	p.mu.Unlock()
 	p.reading.Lock()
 	if p.polled != nil {
-		p.polled.close()
+		p.polled.Close()
 	}
 	p.polled, p.closed = nil, true
 	p.reading.Unlock()
@@ -186,7 +187,7 @@ func (p *port) close() {
 	<-p.done
 }
 
-func (p *port) socket(proto protocol) *socket {
+func (p *port) socket(proto protocol) Socket {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.sockets[proto]
@@ -288,7 +289,7 @@ func (p *port) receiveAllGroups() error {
 	}
 	p.allMulticast = true
 	if s := p.sockets[protocolNDP]; s != nil { // otherwise, open does it
-		return s.allMulticast(p.link.Index)
+		return s.AllMulticast()
 	}
 	return nil
 }
@@ -298,7 +299,7 @@ func (p *port) updateFilter(proto protocol) {
 	if s == nil {
 		return // it gets the filter when it is opened
 	}
-	if err := s.setFilter(proto.program(&p.filters[proto])); err != nil {
+	if err := s.SetFilter(proto.program(&p.filters[proto])); err != nil {
 		p.dropSocket(proto, s, err)
 	}
 }

@@ -24,8 +24,8 @@ import (
 // a request that was dropped only after a second.
 const receiveBuffer = 4 << 20
 
-// socket is a packet socket of one protocol on one interface. It reads and writes the file descriptor itself, because
-// the library would allocate an address for each frame.
+// socket is a Socket of Linux. It reads and writes the file descriptor itself, because the library would
+// allocate an address for each frame.
 type socket struct {
 	index int // of the interface
 	conn  *packet.Conn
@@ -36,8 +36,7 @@ type socket struct {
 	out     int // a socket for writes only; -1 when closed
 }
 
-// openSocket opens a socket that receives what the filter accepts.
-func openSocket(l netmon.Link, etherType int, filter []bpf.Instruction) (*socket, error) {
+func (linux) Open(l netmon.Link, etherType int, filter []bpf.Instruction) (Socket, error) {
 	program, err := assemble(l.Index, filter)
 	if err != nil {
 		return nil, err
@@ -65,13 +64,13 @@ func openSocket(l netmon.Link, etherType int, filter []bpf.Instruction) (*socket
 		err = errors.Join(failed, sockets.Prioritize(s.out))
 	}
 	if err != nil {
-		s.close()
+		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *socket) close() {
+func (s *socket) Close() {
 	s.conn.Close()
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -79,8 +78,7 @@ func (s *socket) close() {
 	s.out = -1
 }
 
-// setFilter replaces the filter. At no time is the socket without a filter.
-func (s *socket) setFilter(filter []bpf.Instruction) error {
+func (s *socket) SetFilter(filter []bpf.Instruction) error {
 	program, err := assemble(s.index, filter)
 	if err != nil {
 		return err
@@ -97,18 +95,16 @@ func assemble(index int, filter []bpf.Instruction) ([]bpf.RawInstruction, error)
 	return program, nil
 }
 
-// allMulticast makes the interface's hardware filter accept all groups.
-func (s *socket) allMulticast(index int) error {
+func (s *socket) AllMulticast() error {
 	var err error
 	ctlErr := s.raw.Control(func(fd uintptr) {
-		mreq := unix.PacketMreq{Ifindex: int32(index), Type: unix.PACKET_MR_ALLMULTI}
+		mreq := unix.PacketMreq{Ifindex: int32(s.index), Type: unix.PACKET_MR_ALLMULTI}
 		err = os.NewSyscallError("setsockopt PACKET_MR_ALLMULTI", unix.SetsockoptPacketMreq(int(fd), unix.SOL_PACKET, unix.PACKET_ADD_MEMBERSHIP, &mreq))
 	})
 	return errors.Join(ctlErr, err)
 }
 
-// counts returns how many frames the filter accepted since the last call, and how many of these were dropped.
-func (s *socket) counts() (passed, dropped int) {
+func (s *socket) Counts() (passed, dropped int) {
 	stats, err := s.conn.Stats()
 	if err != nil {
 		return 0, 0 // it is being closed
@@ -116,16 +112,16 @@ func (s *socket) counts() (passed, dropped int) {
 	return int(stats.Packets), int(stats.Drops)
 }
 
-// write sends a frame. It fails if the link cannot take one now: waiting would delay other links too.
-func (s *socket) write(frame []byte) error {
+func (s *socket) Write(frame []byte) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	_, err := idle.Write(s.out, frame)
 	return err
 }
 
-// read passes each received frame to handle until the socket fails or is closed. The buffer is reused.
-func (s *socket) read(handle func([]byte)) error {
+func (s *socket) Unread() bool { return s.inbox.Unread() }
+
+func (s *socket) Read(handle func([]byte)) error {
 	buf := make([]byte, maxEthernetLen)
 	var n int
 	next := s.inbox.Receiver(func(fd int) (err error) {
@@ -147,16 +143,14 @@ func (s *socket) read(handle func([]byte)) error {
 // polledBuffer is the receive buffer of a polledSocket. It holds some forty frames, which limits the cost of a flood.
 const polledBuffer = 16 << 10
 
-// polledSocket is a packet socket that wakes no goroutine when frames arrive. It is read together with other work.
+// polledSocket is a PolledSocket of Linux.
 type polledSocket struct {
-	proto protocol
-	fd    int
-	buf   []byte
+	fd  int
+	buf []byte
 }
 
-// openPolledSocket opens a socket for packets that are sent to this host alone.
-func openPolledSocket(index int, proto protocol) (*polledSocket, error) {
-	fd, err := openQuietSocket(index, proto.etherType(), proto.direct())
+func (linux) OpenPolled(index, etherType int, filter []bpf.Instruction) (PolledSocket, error) {
+	fd, err := openQuietSocket(index, etherType, filter)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +158,7 @@ func openPolledSocket(index int, proto protocol) (*polledSocket, error) {
 		unix.Close(fd)
 		return nil, os.NewSyscallError("setsockopt SO_RCVBUF", err)
 	}
-	return &polledSocket{proto: proto, fd: fd, buf: make([]byte, maxEthernetLen)}, nil
+	return &polledSocket{fd: fd, buf: make([]byte, maxEthernetLen)}, nil
 }
 
 // openQuietSocket opens a packet socket whose events wake no goroutine. It receives what pass accepts.
@@ -198,10 +192,9 @@ func networkOrder(v int) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, uint16(v)))
 }
 
-func (m *polledSocket) close() { unix.Close(m.fd) }
+func (m *polledSocket) Close() { unix.Close(m.fd) }
 
-// read passes the frames that have arrived to handle. The buffer is reused.
-func (m *polledSocket) read(handle func([]byte)) {
+func (m *polledSocket) Poll(handle func([]byte)) {
 	for range 2 * polledBuffer / arpFrameLen { // a limit, because more frames may arrive meanwhile
 		n, err := idle.Read(m.fd, m.buf)
 		switch err {

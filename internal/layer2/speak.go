@@ -21,6 +21,7 @@ func (p *port) send(ctx context.Context) {
 	defer timer.Stop()
 	b := make([]byte, 0, maxFrameLen)
 	for ctx.Err() == nil {
+		p.config.Gate.Pass()
 		asks := p.asks()
 		if asks {
 			p.pollNeighbors(b) // whether an answer counts depends on which hosts were heard until now
@@ -170,7 +171,7 @@ func (p *port) write(proto protocol, frame []byte) error {
 	if s == nil {
 		return errNoSocket
 	}
-	return s.write(frame)
+	return s.Write(frame)
 }
 
 func (p *port) countSent(proto protocol, counters *byProtocol, err error) {

@@ -271,7 +271,7 @@ func TestInterfaceWithoutCarrierIsNotUsed(t *testing.T) {
 func TestFailedSocketIsOpenedAgain(t *testing.T) {
 	n, a := startOnLink(t)
 	a.Set(onSubnet("192.0.2.100"))
-	closed := map[*socket]bool{}
+	closed := map[Socket]bool{}
 	wait.For(t, "readiness says so", func() bool {
 		if a.Ready() != nil {
 			return true
@@ -281,7 +281,7 @@ func TestFailedSocketIsOpenedAgain(t *testing.T) {
 		for _, p := range a.ports { // again if it is open already: on a busy machine, this test can miss the time without it
 			if s := p.socket(protocolARP); s != nil && !closed[s] {
 				closed[s] = true
-				s.close()
+				s.Close()
 			}
 		}
 		return false
