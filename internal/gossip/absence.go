@@ -96,7 +96,7 @@ func (s *absences) probe(node string, addr netip.AddrPort) *nodeProbe {
 	p := &nodeProbe{done: make(chan struct{})}
 	s.probes[node] = p
 	go func() {
-		p.present = s.cfg.answers(s.tuning.nodeProbe, addr)
+		p.present = s.cfg.Answers(s.tuning.nodeProbe, addr)
 		close(p.done)
 		time.AfterFunc(probeTTL, func() {
 			s.mu.Lock()
@@ -319,7 +319,7 @@ func (s *absences) monitor(a *absence) {
 		if !probing {
 			continue
 		}
-		if s.cfg.answers(monitorInterval, addr) {
+		if s.cfg.Answers(monitorInterval, addr) {
 			misses = 0
 			continue
 		}
@@ -421,7 +421,7 @@ func (s *absences) handleReport(b []byte) error {
 		s.accept(m, until)
 	case m.instance != 0:
 		go func() {
-			up := s.cfg.answers(s.tuning.nodeProbe, m.Addr)
+			up := s.cfg.Answers(s.tuning.nodeProbe, m.Addr)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if up && s.notReady == nil && s.isNews(m, until) {

@@ -158,7 +158,7 @@ func TestAbsence(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				nodeDown.Store(false)
 				up := func(time.Duration, ...netip.AddrPort) bool { return !nodeDown.Load() }
-				r := New(Config{Node: "n1", RestartGrace: grace, answers: up}, log.NewNopLogger(), prometheus.NewRegistry())
+				r := New(Config{Node: "n1", RestartGrace: grace, Answers: up}, log.NewNopLogger(), prometheus.NewRegistry())
 				defer r.absences.endAll()
 				last := "gone"
 				for _, s := range story {
@@ -279,7 +279,7 @@ func TestReportedAbsence(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				nodeDown.Store(false)
 				probe := func(time.Duration, ...netip.AddrPort) bool { time.Sleep(probeTime); return !nodeDown.Load() }
-				r := New(Config{Node: "n1", RestartGrace: grace, answers: probe}, log.NewNopLogger(), prometheus.NewRegistry())
+				r := New(Config{Node: "n1", RestartGrace: grace, Answers: probe}, log.NewNopLogger(), prometheus.NewRegistry())
 				r.Want([]Peer{{Node: "n2"}})
 				r.setReady(nil)
 				defer time.Sleep(probeTime) // until the last probe has ended
@@ -317,7 +317,7 @@ func TestMemberIsNotAwayToItself(t *testing.T) {
 
 func TestDefaultRestartGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := New(Config{Node: "n1", answers: always}, log.NewNopLogger(), prometheus.NewRegistry())
+		r := New(Config{Node: "n1", Answers: always}, log.NewNopLogger(), prometheus.NewRegistry())
 		defer r.absences.endAll()
 		reportHealth(r, "n2", Health{Restarting: true, Interfaces: eth0})
 		memberLeaves(r, "n2")
@@ -340,7 +340,7 @@ func always(time.Duration, ...netip.AddrPort) bool { return true }
 func TestAbsenceEndsWhenTheNodeDies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gone atomic.Bool
-		r := New(Config{Node: "n1", answers: func(time.Duration, ...netip.AddrPort) bool { return !gone.Load() }}, log.NewNopLogger(), prometheus.NewRegistry())
+		r := New(Config{Node: "n1", Answers: func(time.Duration, ...netip.AddrPort) bool { return !gone.Load() }}, log.NewNopLogger(), prometheus.NewRegistry())
 		defer r.absences.endAll()
 		reportHealth(r, "n2", Health{Restarting: true, Interfaces: eth0})
 		memberLeaves(r, "n2")
@@ -364,7 +364,7 @@ func TestProbeOfAnEarlierSuspicionDoesNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var nodeDown atomic.Bool
 		up := func(time.Duration, ...netip.AddrPort) bool { return !nodeDown.Load() }
-		r := New(Config{Node: "n1", answers: up}, log.NewNopLogger(), prometheus.NewRegistry())
+		r := New(Config{Node: "n1", Answers: up}, log.NewNopLogger(), prometheus.NewRegistry())
 		defer r.absences.endAll()
 		health := meta{Health: Health{Interfaces: eth0}, instance: 1}.encode(512)
 		r.membership.NotifyJoin(&memberlist.Node{Name: "n2", Addr: net.IPv4(192, 0, 2, 12), Port: 7947, DMax: speaksHeartbeats, Meta: health})
@@ -397,7 +397,7 @@ func TestOnlyMonitorsContactAnAbsentMember(t *testing.T) {
 		}
 		var rings []*Ring
 		for i := range size {
-			r := New(Config{Node: fmt.Sprintf("n%d", i+1), answers: probe, contact: contact}, log.NewNopLogger(), prometheus.NewRegistry())
+			r := New(Config{Node: fmt.Sprintf("n%d", i+1), Answers: probe, contact: contact}, log.NewNopLogger(), prometheus.NewRegistry())
 			r.setReady(nil)
 			rings = append(rings, r)
 		}

@@ -182,7 +182,7 @@ func TestMessagesOfClaimsRespectTheLimit(t *testing.T) {
 // ringWith returns a ring that received a message while it was joining.
 func ringWith(b []byte) *Ring {
 	silent := func(time.Duration, ...netip.AddrPort) bool { return false }
-	r := New(Config{Node: "n1", answers: silent}, log.NewNopLogger(), prometheus.NewRegistry())
+	r := New(Config{Node: "n1", Answers: silent}, log.NewNopLogger(), prometheus.NewRegistry())
 	r.Want([]Peer{{Node: "n2"}})
 	r.handleMessage(b)
 	return r

@@ -26,7 +26,7 @@
 //	joiner      contacts expected members that are not alive, and knows when this member is ready
 //	registers   the claims
 //	keychain    the encryption keys
-//	transport   the gossip port
+//	transport   connects memberlist to the gossip [Port]
 //
 // The package owns the gossip port and the format of all messages. It must never decide who owns an address, and never
 // use the API server: Want passes the expected members to it.

@@ -34,7 +34,7 @@ func TestFalseAlarms(t *testing.T) {
 				}
 				n0, n1 := c.rings["n0"], c.rings["n1"]
 				if tc.isUp {
-					n1.cfg.answers = always
+					n1.cfg.Answers = always
 				}
 				report(n0.own.instance)
 				open := c.cut

@@ -67,6 +67,7 @@ type joiner struct {
 // run contacts absent members until ctx is done. It calls after after each round.
 func (j *joiner) run(ctx context.Context, after func()) {
 	timer, due := idle.NewAlarm()
+	timer.Gate = j.cfg.Gate
 	defer timer.Stop()
 	for {
 		if !j.joinAbsent(ctx) {

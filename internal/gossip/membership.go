@@ -130,6 +130,7 @@ func (s *membership) run(ctx context.Context, send func(outgoing)) {
 			send(o)
 		}
 	})
+	timer.Gate = s.cfg.Gate
 	s.mu.Lock()
 	s.timer = timer
 	s.mu.Unlock()

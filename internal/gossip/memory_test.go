@@ -9,8 +9,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/hashicorp/memberlist"
 )
 
 // memory connects members without sockets, so that they can run in virtual time.
@@ -18,12 +16,13 @@ type memory struct {
 	ports sync.Map // the open memoryPorts, by address and port
 }
 
-// memoryPort is a gossip port in memory. It keeps the channels of the real transport, and its handling of packets.
+// memoryPort is a Port in memory.
 type memoryPort struct {
-	*transport
 	network *memory
 	addr    netip.AddrPort
 	arrived chan datagram
+	streams chan net.Conn
+	done    chan struct{}
 }
 
 type datagram struct {
@@ -31,53 +30,61 @@ type datagram struct {
 	from netip.AddrPort
 }
 
-func (m *memory) listen(bind netip.AddrPort, r *Ring) (listener, error) {
+func (m *memory) listen(bind netip.AddrPort) (Port, error) {
 	p := &memoryPort{
-		transport: newTransport(r),
-		network:   m,
-		addr:      netip.AddrPortFrom(bind.Addr(), cmp.Or(bind.Port(), 7947)),
-		arrived:   make(chan datagram, 1000),
+		network: m,
+		addr:    netip.AddrPortFrom(bind.Addr(), cmp.Or(bind.Port(), 7947)),
+		arrived: make(chan datagram, 1000),
+		streams: make(chan net.Conn),
+		done:    make(chan struct{}),
 	}
-	if _, used := m.ports.LoadOrStore(p.addr.String(), p); used {
+	if _, used := m.ports.LoadOrStore(p.addr, p); used {
 		return nil, syscall.EADDRINUSE
 	}
 	return p, nil
 }
 
 // find returns an open port, or nil.
-func (m *memory) find(a memberlist.Address) *memoryPort {
-	found, _ := m.ports.Load(a.Addr)
+func (m *memory) find(a netip.AddrPort) *memoryPort {
+	found, _ := m.ports.Load(a)
 	p, _ := found.(*memoryPort)
 	return p
 }
 
-func (p *memoryPort) port() int    { return int(p.addr.Port()) }
-func (p *memoryPort) unread() bool { return len(p.arrived) > 0 }
+func (p *memoryPort) Addr() netip.AddrPort { return p.addr }
+func (p *memoryPort) Unread() bool         { return len(p.arrived) > 0 }
 
-func (p *memoryPort) receive() {
-	p.running.Go(func() {
-		for {
-			select {
-			case d := <-p.arrived:
-				p.handlePacket(d.data, d.from)
-			case <-p.done:
-				return
-			}
+func (p *memoryPort) Read(handle func([]byte, netip.AddrPort)) error {
+	for {
+		select {
+		case d := <-p.arrived:
+			handle(d.data, d.from)
+		case <-p.done:
+			return net.ErrClosed
 		}
-	})
+	}
 }
 
-func (p *memoryPort) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+func (p *memoryPort) Accept() (net.Conn, error) {
+	select {
+	case conn := <-p.streams:
+		return conn, nil
+	case <-p.done:
+		return nil, net.ErrClosed
+	}
+}
+
+func (p *memoryPort) Write(b []byte, a netip.AddrPort) error {
 	if to := p.network.find(a); to != nil {
 		select {
 		case to.arrived <- datagram{bytes.Clone(b), p.addr}:
 		default: // as with a full socket
 		}
 	}
-	return time.Now(), nil
+	return nil
 }
 
-func (p *memoryPort) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+func (p *memoryPort) Dial(a netip.AddrPort, timeout time.Duration) (net.Conn, error) {
 	to := p.network.find(a)
 	if to == nil {
 		return nil, syscall.ECONNREFUSED
@@ -91,10 +98,8 @@ func (p *memoryPort) DialAddressTimeout(a memberlist.Address, timeout time.Durat
 	}
 }
 
-func (p *memoryPort) Shutdown() error {
-	if p.network.ports.CompareAndDelete(p.addr.String(), p) {
+func (p *memoryPort) Close() {
+	if p.network.ports.CompareAndDelete(p.addr, p) {
 		close(p.done)
 	}
-	p.running.Wait()
-	return nil
 }

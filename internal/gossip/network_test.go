@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/go-kit/log"
-	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/e2etest/wait"
@@ -31,7 +30,7 @@ const secret = "0123456789abcdef0123456789abcdef"
 type testNetwork struct {
 	t       testing.TB
 	next    byte
-	listen  func(netip.AddrPort, *Ring) (listener, error)
+	listen  func(netip.AddrPort) (Port, error)
 	answers func(time.Duration, ...netip.AddrPort) bool
 
 	mu  sync.Mutex
@@ -50,11 +49,11 @@ func newLoopback(t testing.TB) *testNetwork {
 	return &testNetwork{t: t, listen: listen, answers: probe.Answers, cut: map[[2]netip.Addr]bool{}}
 }
 
-// wrap changes the listener of a member.
-func wrap(c *Config, with func(listener) listener) {
-	inner := c.listen
-	c.listen = func(bind netip.AddrPort, r *Ring) (listener, error) {
-		l, err := inner(bind, r)
+// wrap changes the Port of a member.
+func wrap(c *Config, with func(Port) Port) {
+	inner := c.Listen
+	c.Listen = func(bind netip.AddrPort) (Port, error) {
+		l, err := inner(bind)
 		if err != nil {
 			return nil, err
 		}
@@ -87,13 +86,13 @@ func (n *testNetwork) startAt(node string, bind netip.AddrPort, change func(*Con
 		n.t.Fatal(err)
 	}
 	link := &link{network: n, addr: addr}
-	cfg := Config{Node: node, Bind: bind, Secret: SecretFile(key), Label: "test", listen: n.listen}
-	wrap(&cfg, func(l listener) listener {
-		link.listener = l
+	cfg := Config{Node: node, Bind: bind, Secret: SecretFile(key), Label: "test", Listen: n.listen}
+	wrap(&cfg, func(l Port) Port {
+		link.Port = l
 		return link
 	})
-	cfg.answers = func(within time.Duration, to ...netip.AddrPort) bool {
-		if !n.connected(addr, to[0].String()) {
+	cfg.Answers = func(within time.Duration, to ...netip.AddrPort) bool {
+		if !n.connected(addr, to[0]) {
 			time.Sleep(within)
 			return false
 		}
@@ -115,7 +114,7 @@ func (n *testNetwork) startAt(node string, bind netip.AddrPort, change func(*Con
 	m.crash = func() { n.partition([]*member{m}, nil) }
 	m.kill = func() {
 		link.killed.Store(true)
-		link.Shutdown()
+		link.Close()
 	}
 	wait.For(n.t, node+" listens", func() bool { return r.ml.Load() != nil })
 	m.peer = Peer{Node: node, Addr: netip.AddrPortFrom(addr, r.ml.Load().LocalNode().Port)}
@@ -143,41 +142,39 @@ func (n *testNetwork) heal() {
 	clear(n.cut)
 }
 
-func (n *testNetwork) connected(from netip.Addr, to string) bool {
-	ap, err := netip.ParseAddrPort(to)
-	if err != nil {
-		return false
-	}
+func (n *testNetwork) connected(from netip.Addr, to netip.AddrPort) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !n.cut[[2]netip.Addr{from}] && !n.cut[[2]netip.Addr{ap.Addr()}] && !n.cut[[2]netip.Addr{from, ap.Addr()}]
+	return !n.cut[[2]netip.Addr{from}] && !n.cut[[2]netip.Addr{to.Addr()}] && !n.cut[[2]netip.Addr{from, to.Addr()}]
 }
 
 // link drops packets while it is cut or after its process was killed.
 type link struct {
-	listener
+	Port
 	network *testNetwork
 	addr    netip.Addr
 	killed  atomic.Bool
 }
 
-func (l *link) carries(to string) bool { return !l.killed.Load() && l.network.connected(l.addr, to) }
-
-func (l *link) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	for was := l.network.largest.Load(); int64(len(b)) > was && !l.network.largest.CompareAndSwap(was, int64(len(b))); was = l.network.largest.Load() {
-	}
-	if !l.carries(a.Addr) {
-		return time.Now(), nil
-	}
-	return l.listener.WriteToAddress(b, a)
+func (l *link) carries(to netip.AddrPort) bool {
+	return !l.killed.Load() && l.network.connected(l.addr, to)
 }
 
-func (l *link) DialAddressTimeout(a memberlist.Address, d time.Duration) (net.Conn, error) {
-	if !l.carries(a.Addr) {
+func (l *link) Write(b []byte, to netip.AddrPort) error {
+	for was := l.network.largest.Load(); int64(len(b)) > was && !l.network.largest.CompareAndSwap(was, int64(len(b))); was = l.network.largest.Load() {
+	}
+	if !l.carries(to) {
+		return nil
+	}
+	return l.Port.Write(b, to)
+}
+
+func (l *link) Dial(to netip.AddrPort, d time.Duration) (net.Conn, error) {
+	if !l.carries(to) {
 		time.Sleep(d)
 		return nil, errors.New("cut")
 	}
-	return l.listener.DialAddressTimeout(a, d)
+	return l.Port.Dial(to, d)
 }
 
 func names(m *member) string {

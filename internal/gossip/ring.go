@@ -53,10 +53,11 @@ type Config struct {
 	RestartGrace time.Duration
 	// Detection selects how soon a member is considered dead; empty means [DetectFast].
 	Detection Detection
-	// listen replaces the function of this name in tests.
-	listen func(netip.AddrPort, *Ring) (listener, error)
-	// answers replaces [probe.Answers] in tests.
-	answers func(within time.Duration, ports ...netip.AddrPort) bool
+
+	// These are nil outside of tests and simulations. Listen opens the gossip port, and Answers replaces [probe.Answers].
+	Listen  func(netip.AddrPort) (Port, error)
+	Answers func(within time.Duration, ports ...netip.AddrPort) bool
+	Gate    idle.Gate
 	// contact replaces the connection to a member in tests without a network.
 	contact func(node, addr string) error
 }
@@ -88,11 +89,11 @@ type Ring struct {
 // New returns a member that joins when Run is called.
 func New(cfg Config, logger log.Logger, reg prometheus.Registerer) *Ring {
 	cfg.RestartGrace = cmp.Or(cfg.RestartGrace, DefaultRestartGrace)
-	if cfg.listen == nil {
-		cfg.listen = listen
+	if cfg.Listen == nil {
+		cfg.Listen = listen
 	}
-	if cfg.answers == nil {
-		cfg.answers = probe.Answers
+	if cfg.Answers == nil {
+		cfg.Answers = probe.Answers
 	}
 	t, instance := profiles[cmp.Or(cfg.Detection, DetectFast)], 1+rand.Uint32N(math.MaxUint32)
 	s := &state{
@@ -298,29 +299,30 @@ func (r *Ring) create() (*memberlist.Memberlist, error) {
 		return nil, err
 	}
 	r.sealed = &seal{keys: r.keys.ring, label: labelPrefix(r.cfg.Label)}
-	listener, err := r.cfg.listen(r.cfg.Bind, r)
+	port, err := r.cfg.Listen(r.cfg.Bind)
 	if err != nil {
 		return nil, fmt.Errorf("gossip on %s: %w (another address or port: --gossip-bind)", r.cfg.Bind, err)
 	}
-	r.membership.unread = listener.unread
+	r.membership.unread = port.Unread
+	transport := newTransport(r, port)
 	c := r.tuning.config()
 	c.Name = r.cfg.Node
 	c.Label = r.cfg.Label
 	c.Keyring = r.keys.ring
-	c.BindAddr, c.BindPort = r.cfg.Bind.Addr().String(), listener.port()
+	c.BindAddr, c.BindPort = r.cfg.Bind.Addr().String(), int(port.Addr().Port())
 	c.AdvertiseAddr, c.AdvertisePort = c.BindAddr, c.BindPort
 	c.Delegate = delegate{r}
 	c.Events = r.membership
 	c.Ping = delegate{r}
 	c.Logger = stdlog.New(log.NewStdlibAdapter(level.Debug(r.logger)), "", 0) // membership logs what matters
-	r.sealed.out = listener
-	c.Transport = dialObserver{listener, r}
+	r.sealed.out = transport
+	c.Transport = transport
 	ml, err := memberlist.Create(c)
 	if err != nil {
-		listener.Shutdown()
+		transport.Shutdown()
 		return nil, fmt.Errorf("gossip on %s: %w", r.cfg.Bind, err)
 	}
 	// Not before: if memberlist hears of an earlier member with this name while it creates its own, that one remains dead.
-	listener.receive()
+	transport.receive()
 	return ml, nil
 }

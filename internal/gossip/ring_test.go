@@ -85,7 +85,7 @@ func TestWronglySuspectedMemberIsNotAway(t *testing.T) {
 		var a *member
 		started := make(chan struct{})
 		a = n.start("n1", func(c *Config) {
-			c.answers = func(time.Duration, ...netip.AddrPort) bool {
+			c.Answers = func(time.Duration, ...netip.AddrPort) bool {
 				<-started
 				for a.joined("n2") { // until it is considered dead
 					time.Sleep(time.Millisecond)
@@ -122,7 +122,7 @@ func TestWronglySuspectedMemberIsNotAway(t *testing.T) {
 func TestHangingMemberIsAway(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
-		a := n.start("n1", func(c *Config) { c.answers = always })
+		a := n.start("n1", func(c *Config) { c.Answers = always })
 		b := n.start("n2", nil)
 		for _, m := range []*member{a, b} {
 			m.Want([]Peer{a.peer, b.peer})
@@ -534,7 +534,7 @@ func TestRunWaitsForTheKey(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		key := filepath.Join(t.TempDir(), "key")
 		r := New(Config{Node: "n1", Bind: netip.MustParseAddrPort("127.0.8.1:0"), Secret: SecretFile(key), Label: "test",
-			listen: new(memory).listen}, log.NewNopLogger(), prometheus.NewRegistry())
+			Listen: new(memory).listen}, log.NewNopLogger(), prometheus.NewRegistry())
 		r.Want(nil)
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})

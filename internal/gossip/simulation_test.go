@@ -71,7 +71,7 @@ func newSimulation(size int) *simulation {
 	var nodes []*memberlist.Node
 	for i := range size {
 		name := fmt.Sprintf("n%d", i)
-		r := New(Config{Node: name, answers: nodeDown}, log.NewNopLogger(), prometheus.NewRegistry())
+		r := New(Config{Node: name, Answers: nodeDown}, log.NewNopLogger(), prometheus.NewRegistry())
 		health := r.self.meta().encode(512)
 		nodes = append(nodes, &memberlist.Node{Name: name, Addr: []byte{192, 0, 2, 1}, Port: 7947, DMax: speaksHeartbeats, Meta: health})
 		c.rings[name] = r

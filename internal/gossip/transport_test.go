@@ -17,16 +17,16 @@ import (
 
 // beginning calls a function while memberlist creates its own member.
 type beginning struct {
-	listener
+	Port
 	calls  *atomic.Int32
 	during func()
 }
 
-func (b beginning) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
-	if b.calls.Add(1) == 2 { // the first call is a check of the address
+func (b beginning) Addr() netip.AddrPort {
+	if b.calls.Add(1) == 3 { // the ring asks first, and memberlist then checks the address
 		b.during()
 	}
-	return b.listener.FinalAdvertiseAddr(ip, port)
+	return b.Port.Addr()
 }
 
 // Peers contact a member that returns as soon as its port is open.
@@ -34,9 +34,9 @@ func TestMemberIsContactedOnlyWhenItIsOne(t *testing.T) {
 	const silence = 100 * time.Millisecond
 	var calls atomic.Int32
 	m := newLoopback(t).start("n1", func(c *Config) {
-		wrap(c, func(l listener) listener {
+		wrap(c, func(l Port) Port {
 			return beginning{l, &calls, func() {
-				conn, err := net.Dial("tcp", netip.AddrPortFrom(c.Bind.Addr(), uint16(l.port())).String())
+				conn, err := net.Dial("tcp", l.Addr().String())
 				if err != nil {
 					t.Error(err)
 					return
@@ -51,8 +51,8 @@ func TestMemberIsContactedOnlyWhenItIsOne(t *testing.T) {
 		})
 	})
 	until(t, m, "it has joined", func(all []Member) bool { return len(all) == 1 })
-	if n := calls.Load(); n < 2 {
-		t.Errorf("memberlist asked %d times for its address, want at least 2", n)
+	if n := calls.Load(); n < 3 {
+		t.Errorf("the port was asked %d times for its address, want at least 3", n)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"heraldlb.io/herald/e2etest/virtual"
@@ -44,15 +43,15 @@ func TestUDPCheck(t *testing.T) {
 }
 
 // tcpOnly is a firewall that drops UDP.
-type tcpOnly struct{ listener }
+type tcpOnly struct{ Port }
 
-func (tcpOnly) WriteToAddress([]byte, memberlist.Address) (time.Time, error) { return time.Now(), nil }
+func (tcpOnly) Write([]byte, netip.AddrPort) error { return nil }
 
 func TestBlockedUDPIsReported(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		ms := n.ring(3, func(c *Config) {
-			wrap(c, func(l listener) listener { return tcpOnly{l} })
+			wrap(c, func(l Port) Port { return tcpOnly{l} })
 		})
 		until(t, ms[0], "it reports both others", func([]Member) bool {
 			return slices.Equal(ms[0].UDPBlocked(), []string{"n01", "n02"})
