@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -36,7 +35,6 @@ type diagnosisPart struct {
 	basePart
 	pods    func(context.Context, types.NamespacedName) ([]kube.Pod, error) // of a Service
 	answers func(within time.Duration, ports ...netip.AddrPort) bool
-	files   fs.FS // the root directory, for the settings of the kernel
 
 	failing map[types.NamespacedName]time.Time // when each was last diagnosed; zero for never
 	busy    bool
@@ -56,7 +54,7 @@ type finding struct {
 
 func newDiagnosis(base basePart, c Config) *diagnosisPart {
 	base.published.causes = map[types.NamespacedName]reasons{}
-	return &diagnosisPart{basePart: base, pods: c.Pods, answers: c.Answers, files: os.DirFS("/"),
+	return &diagnosisPart{basePart: base, pods: c.Pods, answers: c.Answers,
 		failing: map[types.NamespacedName]time.Time{}, done: make(chan struct{}, 1)}
 }
 
@@ -144,10 +142,10 @@ func (d *diagnosisPart) diagnose(key types.NamespacedName, through passage) (why
 	}
 	const format = "%s of node %s is a bridge whose packets also pass the IP firewall: set net.bridge.%s to 0"
 	for _, name := range through.entries {
-		if filtersBridge(d.files, name, "iptables") {
+		if filtersBridge(d.system.Files, name, "iptables") {
 			why.v4 = fmt.Sprintf(format, name, d.node, "bridge-nf-call-iptables")
 		}
-		if filtersBridge(d.files, name, "ip6tables") {
+		if filtersBridge(d.system.Files, name, "ip6tables") {
 			why.v6 = fmt.Sprintf(format, name, d.node, "bridge-nf-call-ip6tables")
 		}
 	}

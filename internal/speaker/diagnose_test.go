@@ -49,7 +49,7 @@ func TestOnlyWhatTheTrafficPassesIsBlamed(t *testing.T) {
 					return []kube.Pod{{Node: "n1", Port: own}, {Node: "n2", Port: remote}}, nil
 				}
 				diagnosis.answers = func(_ time.Duration, ports ...netip.AddrPort) bool { return !c.isolated || ports[0] == own }
-				diagnosis.files = c.files
+				diagnosis.system.Files = c.files
 			})
 			w.ring.become(nil)
 			service := anywhere("192.0.2.100")

@@ -2,9 +2,9 @@ package speaker
 
 import (
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -16,10 +16,8 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/kube"
-	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/layer2"
 	registry "heraldlb.io/herald/internal/metrics"
-	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/problem"
 )
@@ -47,17 +45,12 @@ type kernelPart struct {
 	wasFull  time.Time              // when it was last found full
 	bridged  string                 // see filteredGuests
 	v4, v6   routing
-
-	tableFull func() (limit int, full bool)
-	uplinks   func(v4 bool) []string // see netmon.Uplinks
 }
 
 func newKernel(base basePart, reg prometheus.Registerer) *kernelPart {
 	gauge := registry.Factory{Registerer: reg}.Gauge("herald_layer2_kernel_addresses",
 		"Addresses of Services for which this node's kernel itself answers, because they are bound to an interface.")
-	return &kernelPart{
-		basePart: base, gauge: gauge, tableFull: kubeproxy.TableFull, uplinks: netmon.Uplinks,
-	}
+	return &kernelPart{basePart: base, gauge: gauge}
 }
 
 func (k *kernelPart) update(c *changes) time.Time {
@@ -110,11 +103,11 @@ func (k *kernelPart) dropped() network.Families {
 // table is full.
 func (k *kernelPart) updateDrops() {
 	k.full = 0
-	if limit, full := k.tableFull(); full {
+	if limit, full := k.system.TableFull(); full {
 		k.full, k.wasFull = limit, k.checked
 	}
 	k.updateRoutes()
-	k.bridged = filteredGuests(k.entries())
+	k.bridged = filteredGuests(k.system.Files, k.entries())
 	filtered, err := k.announcer.FilteredInterfaces(k.bringsClients)
 	if err != nil {
 		level.Warn(k.logger).Log("msg", "cannot check whether reverse path filters drop clients' packets",
@@ -135,7 +128,7 @@ type routing struct {
 // route before or has one for the other family. Private addresses count only if a node that steers has lost its route: it then leaves
 // them to others, which breaks nothing.
 func (k *kernelPart) updateRoutes() {
-	uplinks4, uplinks6 := k.uplinks(true), k.uplinks(false)
+	uplinks4, uplinks6 := k.system.Uplinks(true), k.system.Uplinks(false)
 	four, six := len(uplinks4) > 0, len(uplinks6) > 0
 	k.published.exits = union(uplinks4, uplinks6)
 	k.published.ways = union(k.published.exits, k.entries())
@@ -207,11 +200,11 @@ func filteredPackets(filtered []layer2.Filtered) string {
 
 // filteredGuests says on which of these interfaces virtual machines or containers lose packets; "" if there is none.
 // A bridge passes even packets for other nodes to the firewall, where kube-proxy drops those for which it has no pod.
-func filteredGuests(interfaces []string) string {
+func filteredGuests(files fs.FS, interfaces []string) string {
 	for _, name := range interfaces {
-		ports, _ := os.ReadDir("/sys/class/net/" + name + "/brif") // only a bridge has ports
+		ports, _ := fs.ReadDir(files, "sys/class/net/"+name+"/brif") // only a bridge has ports
 		for _, firewall := range []string{"iptables", "ip6tables"} {
-			if len(ports) > 1 && filtersBridge(os.DirFS("/"), name, firewall) { // one port is the uplink
+			if len(ports) > 1 && filtersBridge(files, name, firewall) { // one port is the uplink
 				return fmt.Sprintf("guests on the bridge %s do not reach Services with externalTrafficPolicy Local "+
 					"that have no pod on this node, because net.bridge.bridge-nf-call-%s is 1", name, firewall)
 			}

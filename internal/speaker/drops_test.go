@@ -30,7 +30,7 @@ func newDrops(t *testing.T, prepare func(*Loop)) *drops {
 	d := &drops{}
 	d.world = newWorldWith(t, func(l *Loop) {
 		l.ReportTo(&d.shown, "v9")
-		partOf[*kernelPart](l).tableFull = func() (int, bool) { return 262144, d.full.Load() }
+		l.system.TableFull = func() (int, bool) { return 262144, d.full.Load() }
 		prepare(l)
 	})
 	d.ring.become(nil, alive("n2", on("eth0", "192.0.2.0/24")))
@@ -68,7 +68,7 @@ func TestNodeThatDropsPacketsLeavesNewConnectionsToOthers(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var lost atomic.Bool // the default route of IPv4
 			d := newDrops(t, func(l *Loop) {
-				partOf[*kernelPart](l).uplinks = func(v4 bool) []string {
+				l.system.Uplinks = func(v4 bool) []string {
 					return map[bool][]string{true: {"eth0"}}[v4 && !lost.Load()]
 				}
 				if steered {
@@ -113,7 +113,7 @@ func TestLostDefaultRouteIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var has [2]atomic.Bool // IPv6, IPv4
 		d := newDrops(t, func(l *Loop) {
-			partOf[*kernelPart](l).uplinks = func(v4 bool) []string {
+			l.system.Uplinks = func(v4 bool) []string {
 				if v4 && has[1].Load() || !v4 && has[0].Load() {
 					return []string{"wan0"}
 				}

@@ -1,7 +1,6 @@
 package speaker
 
 import (
-	"os"
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -22,7 +21,7 @@ func (h *hostPart) update(c *changes) time.Time {
 	// A proxy creates its interface with its first rules. The speaker has used these to read its Node.
 	if _, read := h.state.Nodes[h.node]; read && (c.links || c.now.Sub(h.checked) >= hostInterval) {
 		noRules := h.published.steering.SteeringFault().Reason == v1beta1.ReasonNoKubeProxy
-		h.proxy = kubeproxy.Identify(os.DirFS("/"), noRules || h.servicePath() == kubeproxy.Unmeasured)
+		h.proxy = kubeproxy.Identify(h.system.Files, noRules || h.servicePath() == kubeproxy.Unmeasured)
 		h.checked = c.now
 	}
 	return time.Time{}

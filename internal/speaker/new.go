@@ -3,7 +3,9 @@ package speaker
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"net/netip"
+	"os"
 	"time"
 
 	"github.com/go-kit/log"
@@ -15,6 +17,7 @@ import (
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
+	"heraldlb.io/herald/internal/netmon"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/planner/routes"
 	"heraldlb.io/herald/internal/planner/serving"
@@ -43,7 +46,7 @@ type Events interface {
 	Record(kube.Event)
 }
 
-// Config has the parts of a Loop. All are required except Answers, Pods, PerService and Observe.
+// Config has the parts of a Loop. All are required except Answers, Pods, PerService, Observe, System and Gate.
 type Config struct {
 	Node    string
 	Cluster Source
@@ -64,6 +67,17 @@ type Config struct {
 	PerService bool
 	// Observe makes the loop decide everything, but announce nothing.
 	Observe bool
+
+	// These are nil outside of simulations.
+	System *System
+	Gate   idle.Gate
+}
+
+// System is what the loop reads of its node without a driver.
+type System struct {
+	Files     fs.FS // the root directory
+	Uplinks   func(v4 bool) []string
+	TableFull func() (limit int, full bool)
 }
 
 // New returns the loop of a node.
@@ -71,11 +85,14 @@ func New(c Config) *Loop {
 	if c.ServicePath == nil {
 		c.ServicePath = func() kubeproxy.Health { return kubeproxy.Unmeasured }
 	}
+	if c.System == nil {
+		c.System = &System{Files: os.DirFS("/"), Uplinks: netmon.Uplinks, TableFull: kubeproxy.TableFull}
+	}
 	state := cluster.New(c.Node)
 	s := &shared{
 		node: c.Node, state: state, owner: owner.New(state), routes: routes.New(state), serving: serving.New(state),
 		ring: c.Ring, announcer: c.Layer2, servicePath: c.ServicePath, events: c.Events, logger: c.Logger,
-		services: newServiceMetrics(c.Registerer, c.PerService, time.Now()),
+		services: newServiceMetrics(c.Registerer, c.PerService, time.Now()), system: *c.System,
 	}
 	s.serving.Owner = func(addr netip.Addr) string { return s.owner.Decision(addr).Owner }
 	l := &Loop{
@@ -102,6 +119,7 @@ func New(c Config) *Loop {
 	}
 	l.timer, l.due = idle.NewAlarm()
 	l.pulse = newPulse()
+	l.timer.Gate, l.pulse.timer.Gate = c.Gate, c.Gate
 	if c.Observe {
 		l.observe()
 	}

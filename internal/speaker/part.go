@@ -82,6 +82,7 @@ type shared struct {
 	announcer   Layer2   // only layer2Part announces with it; kernelPart asks it about the interfaces
 	reporter    Reporter // nil if nothing is reported
 	servicePath func() kubeproxy.Health
+	system      System
 	events      Events
 	logger      log.Logger
 	services    *serviceMetrics

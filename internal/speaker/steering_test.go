@@ -311,7 +311,7 @@ func TestNodeReportsByWhichWayAnswersLeave(t *testing.T) {
 func TestWaysAreThoseOfRequestsAndOfTheDefaultRoute(t *testing.T) {
 	l := speakingLoop(t, &fakeBGP{}, false)
 	l.step()
-	partOf[*kernelPart](l).uplinks = func(v4 bool) []string { return map[bool][]string{true: {"eth0"}}[v4] }
+	l.system.Uplinks = func(v4 bool) []string { return map[bool][]string{true: {"eth0"}}[v4] }
 	l.state.Links = []network.Interface{{Name: "cni0", Subnets: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}},
 		{Name: "eth1", Subnets: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}}}
 	if partOf[*kernelPart](l).updateRoutes(); !slices.Equal(l.published.ways, []string{"eth0", "eth1"}) {

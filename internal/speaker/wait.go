@@ -73,6 +73,7 @@ func (l *Loop) wait(ctx context.Context, at time.Time) bool {
 		case casePulse:
 			changed = false
 		}
+		l.timer.Gate.Pass() // also for news from timers that no Gate delays, such as memberlist's
 		if slept := l.pulse.slept(); slept > 0 {
 			level.Warn(l.logger).Log(
 				"msg", "the speaker was suspended: looking for peers and sending ARP probes before claiming addresses",
