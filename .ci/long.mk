@@ -2,7 +2,7 @@
 
 # The build tag long selects the long form of tests (e2etest/long).
 LONG := -tags=grpcnotrace,long
-LONG_TARGETS := long-stages long-fuzz long-histories long-measurements lifecycle docs migration conformance kubeadm plugins kernels
+LONG_TARGETS := long-stages long-fuzz long-histories long-measurements lifecycle docs migration conformance kubeadm plugins kernels simulation
 
 .PHONY: test-long long-stages long-fuzz long-histories long-measurements situations-serial
 test-long: prepare/check $(LONG_TARGETS) ## run the tests that are too long for CI (root; hours)
@@ -38,6 +38,13 @@ HISTORIES ?=
 .PHONY: histories
 histories: build ## play random histories of faults on light labs, with and without the steering container (root)
 	$(GO) test $(LONG) -vet=off -count=1 -timeout 0 -v ./e2etest/histories $(HISTORIES)
+
+# Flags of the test, such as -search 1h or -seed 4711.
+SIMULATION ?= -search 20m
+
+.PHONY: simulation
+simulation: ## play random histories with real speakers in virtual time, and shrink those that fail
+	GOGC=400 $(GO) test -vet=off -count=1 -timeout 0 -v ./e2etest/simulation -run '^TestRandomHistories$$' $(SIMULATION)
 
 # How often `make stress` runs the tests.
 ROUNDS ?= 20
