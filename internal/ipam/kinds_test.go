@@ -254,14 +254,21 @@ func (k *kinds) couldServe(p config.Pool, req service.Request) bool {
 	return allowed && !inUse && len(k.nodes.Addresses(p.Nodes, req.Families[0])) > 0
 }
 
+// restart replaces the allocator. Of two Services that may not share an address, the one that is seated later has to move.
+// So those that had to move before come last. Finding them is up to the controller.
 func (k *kinds) restart() {
+	order := k.keys()
+	stays := func(key types.NamespacedName) bool {
+		return k.a.holders[key] == nil || len(k.a.holders[key].mustMove) == 0
+	}
+	slices.SortStableFunc(order, func(x, y types.NamespacedName) int { return no(stays(x)) - no(stays(y)) })
 	k.a = New()
 	k.a.SetNodes(k.nodes)
 	k.a.SetPools(k.pools)
 	k.a.SetNamespace("a", nil)
 	k.a.SetNamespace("b", nil)
 	k.a.Use(User{ID: "stranger", Ports: []service.Port{port80}}, k.stranger)
-	for _, key := range k.keys() {
+	for _, key := range order {
 		req := k.requests[key]
 		req.Held = k.shown[key]
 		k.a.Seat(req)
@@ -272,11 +279,6 @@ func (k *kinds) restart() {
 
 func (k *kinds) restartChangesNothing() {
 	k.rest()
-	for _, h := range k.a.holders {
-		if len(h.mustMove) > 0 {
-			return // the order of Seat decides which Service has to move
-		}
-	}
 	before := maps.Clone(k.shown)
 	k.Log("restart")
 	k.restart()
