@@ -45,14 +45,16 @@ func (t target) String() string { return fmt.Sprintf("%s to %s", t.from, t.addr)
 type clients struct {
 	*cluster
 	targets []target
+	entries map[netip.Addr][]string // the nodes that have got packets for an address since the last call of connect
 
 	mu       sync.Mutex // guards what follows, while connections are opened or kept busy
 	held     []*connection
 	lastPort uint16
+	dialed   map[uint16]netip.Addr // by source port, also if the attempt has failed
 }
 
 func startClients(c *cluster) *clients {
-	cs := &clients{cluster: c, lastPort: firstPort}
+	cs := &clients{cluster: c, entries: map[netip.Addr][]string{}, lastPort: firstPort, dialed: map[uint16]netip.Addr{}}
 	c.Cleanup(func() { cs.release(func(*connection) bool { return true }) })
 	for _, s := range c.services {
 		for _, addr := range s.addrs {
@@ -99,6 +101,7 @@ func (cs *clients) connect(state plan.State) error {
 	}
 	closing.wait()
 	cs.updateEntries() // otherwise, the next connections from these ports would inherit them
+	clear(cs.entries)
 
 	var opening group
 	for _, t := range cs.targets {
@@ -126,6 +129,9 @@ func (cs *clients) hold(t target, use plan.Use, port uint16) error {
 
 // openTo opens a connection to a target, and finds out which nodes it depends on.
 func (cs *clients) openTo(t target, use plan.Use, port uint16) (*connection, error) {
+	cs.mu.Lock()
+	cs.dialed[port] = t.addr
+	cs.mu.Unlock()
 	c, answer, err := open(cs.Context(), cs.lab.DialerFrom(t.from, port), netip.AddrPortFrom(t.addr, cs.serverPort(t, use)), use)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t, err)
@@ -329,16 +335,24 @@ func wrap(what any, err error) error {
 	return fmt.Errorf("%v: %w", what, err)
 }
 
-// updateEntries adds to each connection the nodes to which its packets were sent since the last call. It also notes
-// whose pod has been replaced.
+// updateEntries adds to each connection and each address the nodes to which its packets were sent since the last call. It also
+// notes whose pod has been replaced.
 func (cs *clients) updateEntries() {
 	entries := cs.switches.takeEntries()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, c := range cs.held {
 		c.OldPod = cs.oldPods[c.pod] != nil
-		c.Entries = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Entries, entries[c.port]))))
+		c.Entries = union(c.Entries, entries[c.port])
 	}
+	for port, nodes := range entries {
+		addr := cs.dialed[port]
+		cs.entries[addr] = union(cs.entries[addr], nodes)
+	}
+}
+
+func union(x, y []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(x, y))))
 }
 
 // all returns the held connections.

@@ -26,9 +26,10 @@ const connectTimeout = 2 * time.Second
 type connection struct {
 	plan.Connection
 	conn net.Conn
-	name string // client, source port and address
-	pod  string // the name of the pod of the Services that is one of its ends
-	port uint16 // the source port; 0 for a connection from a pod
+	addr netip.Addr // to which it was opened
+	name string     // client, source port and address
+	pod  string     // the name of the pod of the Services that is one of its ends
+	port uint16     // the source port; 0 for a connection from a pod
 
 	sending  sync.Mutex
 	sent     int64
@@ -48,7 +49,7 @@ func open(ctx context.Context, dial probe.DialFunc, to netip.AddrPort, use plan.
 	if err != nil {
 		return nil, app.Answer{}, err
 	}
-	c := &connection{Connection: plan.Connection{Use: use}, conn: conn, ended: make(chan struct{})}
+	c := &connection{Connection: plan.Connection{Use: use}, conn: conn, addr: to.Addr(), ended: make(chan struct{})}
 	c.lastLine.Store(new(time.Now()))
 	lines := bufio.NewScanner(conn)
 	answer, err := c.begin(lines)

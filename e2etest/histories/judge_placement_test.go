@@ -18,6 +18,10 @@ func (p *player) judgePlacement(step plan.Step) {
 			continue
 		}
 		err := p.tryPlacement(step, t)
+		if err != nil && step.Inherits(t.service) {
+			p.excuse(plan.Inherited, t.addr, 0)
+			continue
+		}
 		for ; err != nil && time.Now().Before(deadline); err = p.tryPlacement(step, t) {
 			time.Sleep(busyInterval)
 		}

@@ -96,20 +96,41 @@ func claimOfCondition(svc *corev1.Service) claim {
 	return claim{fine: c.Status == metav1.ConditionTrue, alarm: c.Status == metav1.ConditionFalse, text: text}
 }
 
-// compare returns a violation if a claim about a Service is false. Herald need not know of addresses that it cannot try: those of
-// IPv6 with BGP, because the session with the lab's router uses IPv4. Nor can a second rack try any, because
-// its BGP peer is in the subnet of the first. With BGP, AllNodes and affinity, each node can get all its own attempts back.
+// compare returns a violation if a claim about a Service is false. Herald need not know of addresses that it cannot try.
 func (p *player) compare(s loadBalancer, c claim, failed failures) error {
-	tried := slices.DeleteFunc(slices.Clone(s.addrs), func(a netip.Addr) bool { return p.BGP && a.Is6() })
-	mayReturn := p.BGP && s.AllNodes && s.Affinity
-	mustKnow := len(tried) == len(s.addrs) && len(p.SecondRack) == 0 && !mayReturn
-	if failed.of(s.addrs) == nil && (c.alarm || mustKnow && !c.fine) {
-		return violation{symptom: falseAlarm, service: s.Service, details: fmt.Sprintf("all clients reach %s, but %s", s.Name, c.text)}
+	if failed.of(s.addrs) == nil && !c.fine && (c.alarm || !p.excuseUnknown(s)) {
+		details := fmt.Sprintf("all clients reach %s, but %s", s.Name, c.text)
+		return violation{symptom: falseAlarm, service: s.Service, details: details}
 	}
-	if err := failed.of(tried); err != nil && c.fine {
-		return violation{symptom: unreported, service: s.Service, details: fmt.Sprintf("%s: %v, but %s", s.Name, err, c.text)}
+	for _, addr := range s.addrs {
+		switch err := failed[addr]; {
+		case err == nil || !c.fine:
+		case p.lacksSession(addr):
+			p.excuse(plan.NoRouter, addr, 0)
+		default:
+			details := fmt.Sprintf("%s: %v, but %s", s.Name, err, c.text)
+			return violation{symptom: unreported, service: s.Service, details: details}
+		}
 	}
 	return nil
+}
+
+// lacksSession reports whether only BGP announces an address, by a session of the other family. The lab's sessions use IPv4.
+func (p *player) lacksSession(addr netip.Addr) bool { return p.BGP && addr.Is6() }
+
+// excuseUnknown reports whether Herald has an excuse not to know if a Service is reachable.
+func (p *player) excuseUnknown(s loadBalancer) bool {
+	for _, addr := range s.addrs {
+		switch {
+		case p.lacksSession(addr) || len(p.SecondRack) > 0: // the peer of a second rack is in the subnet of the first
+			p.excuse(plan.NoRouter, addr, 0)
+			return true
+		case p.BGP && s.AllNodes && s.Affinity:
+			p.excuse(plan.ChecksReturn, addr, 0)
+			return true
+		}
+	}
+	return false
 }
 
 // compareDoctor checks that heraldctl doctor prints the verdict of status and that its exit code follows it, and that

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"testing"
+	"time"
 
 	"heraldlb.io/herald/e2etest/histories/plan"
 )
@@ -33,7 +34,7 @@ func TestJudgeOfTruthComparesClaimsWithClients(t *testing.T) {
 		if tc.failed.IsValid() {
 			failed[tc.failed] = errors.New("no answer")
 		}
-		p := &player{cluster: &cluster{Cluster: plan.Cluster{BGP: tc.bgp}}}
+		p := &player{cluster: &cluster{T: t, Cluster: plan.Cluster{BGP: tc.bgp}}, excused: map[excused]time.Duration{}}
 		var got violation
 		errors.As(p.compare(s, tc.claim, failed), &got)
 		if got.symptom != tc.want {

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"heraldlb.io/herald/e2etest/excuse"
 	"heraldlb.io/herald/e2etest/histories/plan"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/long"
@@ -86,6 +87,7 @@ func TestHistories(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var tally excuse.Tally
 	// Not t.Parallel, which would start no test before the last seed is chosen.
 	var running sync.WaitGroup
 	free := make(chan struct{}, max(*labs, 1))
@@ -99,13 +101,14 @@ func TestHistories(t *testing.T) {
 	for seed := range seeds() {
 		h := plan.Generate(seed)
 		start(fmt.Sprint("steering-", seed), func(t *testing.T) {
-			checkKnown(t, knownFaults, h, play(t, root, h))
+			checkKnown(t, knownFaults, h, play(t, root, h, &tally))
 		})
 		start(fmt.Sprint("plain-", seed), func(t *testing.T) {
 			long.Only(t) // it shows that the judges ask no more than the plain installation gives
 			plain := h.WithoutContainer()
-			checkKnown(t, plainFaults(), plain, play(t, root, plain))
+			checkKnown(t, plainFaults(), plain, play(t, root, plain, &tally))
 		})
 	}
 	running.Wait()
+	t.Log(&tally)
 }

@@ -3,10 +3,12 @@ package histories
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
+	"heraldlb.io/herald/e2etest/excuse"
 	"heraldlb.io/herald/e2etest/histories/plan"
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/wait"
@@ -50,15 +52,24 @@ type player struct {
 	quiet      float64 // frames per second before the history
 	event      int     // the number of the current one
 	violations []violation
+	excused    map[excused]time.Duration // for how long
+	frozenAt   time.Time                 // of the last steering container
 }
 
-// play plays a history on a lab of its own, and returns what the judges have found.
-func play(t *testing.T, root string, h plan.History) []violation {
+// excused is an address that would have had a violation after an event, but for a limit.
+type excused struct {
+	limit excuse.Limit
+	addr  netip.Addr
+	event int
+}
+
+// play plays a history on a lab of its own, and returns what the judges have found. It counts their excuses.
+func play(t *testing.T, root string, h plan.History, tally *excuse.Tally) []violation {
 	t.Logf("%vTo repeat it, as root: make histories HISTORIES='-seeds %d -run %s'", h, h.Seed, t.Name())
 	c := startCluster(t, root, h)
-	p := &player{cluster: c, clients: startClients(c)}
+	p := &player{cluster: c, clients: startClients(c), excused: map[excused]time.Duration{}}
 	p.quiet = p.frameRate(h.Start, 2*glance) // before any client has sent, which is enough to cause some faults
-	if p.waitUntilServed(h.Start); len(p.violations) > 0 {
+	if p.waitUntilServed(plan.Step{After: h.Start}); len(p.violations) > 0 {
 		t.Fatalf("the history cannot begin: %v", p.violations)
 	}
 	wait.Within(p, patience, func(context.Context) error { return p.clients.connect(h.Start) })
@@ -66,12 +77,19 @@ func play(t *testing.T, root string, h plan.History) []violation {
 		p.event = i + 1
 		p.playStep(step, p.event == len(h.Events))
 	}
+	for e, lasted := range p.excused {
+		tally.Add(e.limit, lasted)
+	}
 	return p.violations
 }
 
 // playStep makes an event happen while the clients are busy, asks the judges, and opens the connections for the next event.
 func (p *player) playStep(step plan.Step, last bool) {
 	p.Logf("%s event %d, with %d connections: %s", time.Now().UTC().Format(time.TimeOnly), p.event, len(p.clients.all()), step.Event)
+	if step.Kind == plan.Freeze && step.Process == plan.Steering && !step.Ends {
+		p.frozenAt = time.Now()
+	}
+	step.SinceFreeze = time.Since(p.frozenAt)
 	sessions := p.clients.beginSessions(step)
 	if step.Missed {
 		p.performMissed(step)
@@ -80,6 +98,7 @@ func (p *player) playStep(step plan.Step, last bool) {
 	if !step.Missed {
 		p.perform(step)
 	}
+	time.Sleep(step.Settle)
 	p.judgeConnections(step)
 	p.judgePlacement(step)
 	stop()
@@ -116,6 +135,15 @@ func (p *player) performMissed(step plan.Step) {
 func (p *player) report(v violation) {
 	v.event = p.event
 	p.violations = append(p.violations, v)
+}
+
+// excuse records that a limit has spared an address a violation. It counts once for each event.
+func (p *player) excuse(l excuse.Limit, addr netip.Addr, lasted time.Duration) {
+	e := excused{l, addr, p.event}
+	if _, known := p.excused[e]; !known {
+		p.Logf("excuse for %v: %s", addr, l.Name)
+	}
+	p.excused[e] = max(p.excused[e], lasted)
 }
 
 // hasFound reports whether a judge has found one of some symptoms. Those that last are reported once in a history, because to

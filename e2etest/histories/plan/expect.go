@@ -1,6 +1,9 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Outcome is how a connection has passed an event. A greater one is better.
 type Outcome int
@@ -45,35 +48,38 @@ type Connection struct {
 	Forwarded bool
 	// OldPod means that a rollout has replaced its pod.
 	OldPod bool
+	// ServedAfter is how long after the event new connections to its Service worked.
+	ServedAfter time.Duration
 }
 
-// Least returns the worst outcome that a connection may have after the step.
-func (s Step) Least(c Connection) Outcome {
+// Promised returns the worst outcome that a connection may have after the step, unless it has an excuse.
+func (s Step) Promised(c Connection) Outcome {
 	switch {
 	case !s.After.Serves():
 		return Hangs
 	case c.Use == Outgoing:
-		return s.leastOutgoing(c)
+		return s.promisedOutgoing(c)
 	case c.Inside:
-		return s.leastInside(c)
-	case s.survives(c):
+		return s.promisedInside(c)
+	case !s.ends(c) && (s.breaksNothing() || s.keepsEntry(c)):
 		return Alive
-	case s.mayHang(c) && !s.Tells(c):
+	case s.forgets(c.Node) && !c.Service.Local:
+		// Herald has no part in this: the kernel picks it up with a random source port, which the pod may know of another one.
 		return Hangs
 	}
 	return Reset
 }
 
-// leastOutgoing is Least for a connection from a pod. Without the container, it depends on no other node.
-func (s Step) leastOutgoing(c Connection) Outcome {
+// promisedOutgoing is Promised for a connection from a pod. Without the container, it depends on no other node.
+func (s Step) promisedOutgoing(c Connection) Outcome {
 	if s.losesPod(c) || s.stopsNode(c.PodNode) || s.forgets(c.PodNode) || s.Kind == RemoveContainer {
 		return Hangs
 	}
 	return Alive
 }
 
-// leastInside is Least for a client in a pod. It depends on its two pods and their nodes, and never on Herald.
-func (s Step) leastInside(c Connection) Outcome {
+// promisedInside is Promised for a client in a pod. It depends on its two pods and their nodes, and never on Herald.
+func (s Step) promisedInside(c Connection) Outcome {
 	stopsCaller := slices.ContainsFunc(s.events(), func(e Event) bool { return e.on(c.Node) && e.Process == App })
 	if stopsCaller || s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) || s.forgets(c.Node) {
 		return Hangs
@@ -81,17 +87,13 @@ func (s Step) leastInside(c Connection) Outcome {
 	return Alive
 }
 
-// survives reports whether a connection must be alive.
-func (s Step) survives(c Connection) bool {
-	if s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) {
-		return false
-	}
-	if s.looksDead(c) {
-		return slices.Equal(c.Entries, []string{c.Node})
-	}
-	if s.breaksNothing() && (s.cluster.canPassOn(c) || s.mayStay(c)) {
-		return true
-	}
+// ends reports whether the step takes the pod of a connection away, or one of its two nodes.
+func (s Step) ends(c Connection) bool {
+	return s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode)
+}
+
+// keepsEntry reports whether all packets of a connection take the same way, so that it survives without a search.
+func (s Step) keepsEntry(c Connection) bool {
 	if len(c.Entries) != 1 || s.stopsNode(c.Entries[0]) {
 		return false
 	}
@@ -104,31 +106,14 @@ func (s Step) survives(c Connection) bool {
 	return true
 }
 
-// looksDead reports whether a brief fault takes from the node of a connection what the connection needs, while the client
-// sends. Other nodes cannot tell that from its death, so they reset what reaches them.
-func (s Step) looksDead(c Connection) bool {
-	sends := c.Use != Idle && c.Use != ReusedPort
-	needsPort := s.Kind != BlockManagement || c.PodNode != c.Node
-	return s.brief() && s.on(c.Node) && needsPort && sends
-}
-
-// mayStay reports whether nothing forces the address of a connection to move. Then Herald must not move it if that breaks the
-// connection. It cannot test one that opens during the move, or afterwards with an outdated ARP entry: see docs/steering.md,
-// "A network that changes packets".
-func (s Step) mayStay(c Connection) bool {
-	opensLater := c.Use == Fresh || s.Missed
-	return s.is(MovePod, Cordon, Rollout, OldPodsEnd) && !c.Service.Local && !opensLater
-}
-
 // breaksNothing reports whether connections survive the step even if addresses move. The steering container promises that
-// for planned events, brief faults and other nodes that stop or start, while the running nodes have no fault. It is also so if only
-// the container fails, which is no event at all without it.
+// for planned events, brief faults and other nodes that stop or start. It is also so if only the container fails,
+// which is no event at all without it.
 func (s Step) breaksNothing() bool {
 	if !s.Before.Container || !s.After.Container {
 		return false
 	}
-	harmless := s.Planned() || s.brief() || s.stops() || s.Process == Steering && !s.Ends
-	return harmless && s.Before.runningNodesAreSound()
+	return s.Planned() || s.brief() || s.stops() || s.Process == Steering && !s.Ends
 }
 
 // FollowsPods reports whether only nodes with a pod may serve new connections to a Service, soon after the step.
@@ -145,20 +130,15 @@ func (s Step) FollowsPods(svc Service) bool {
 	}
 	survivesMove := svc.TCPOnly && !svc.Affinity
 	replacesOnlyPod := s.Kind == MovePod && len(s.Before.Pods) == 1 && len(s.Before.Faults) == 0
-	return !s.cluster.BGP && !s.After.inherited && (survivesMove || replacesOnlyPod)
+	return !s.cluster.BGP && (survivesMove || replacesOnlyPod)
 }
+
+// Inherits reports whether the excuse Inherited covers the addresses of a Service.
+func (s Step) Inherits(svc Service) bool { return s.After.inherited && !svc.AllNodes }
 
 // IsNear reports whether a node with a pod serves a connection. With PreferSameNode, it must be that of its own pod.
 func (s Step) IsNear(c Connection) bool {
 	return c.Node == c.PodNode || !c.Service.SameNode && slices.Contains(s.After.Pods, c.Node)
-}
-
-// canPassOn reports whether the network lets all entry nodes of a connection pass its packets to its node.
-func (cl Cluster) canPassOn(c Connection) bool {
-	return !slices.ContainsFunc(c.Entries, func(entry string) bool {
-		otherRack := slices.Contains(cl.SecondRack, entry) != slices.Contains(cl.SecondRack, c.Node)
-		return otherRack || c.Forwarded && entry != c.Node
-	})
 }
 
 // Tells reports whether a client must learn of the end of its connection without sending anything. The steering container
@@ -167,40 +147,6 @@ func (s Step) Tells(c Connection) bool {
 	stopsInOrder := s.is(Shutdown, Halt) && !s.Ends && s.on(c.Node)
 	outside := c.Use != Outgoing && !c.Inside
 	return stopsInOrder && s.Before.Container && s.Before.runningNodesAreSound() && c.Use != Fresh && outside
-}
-
-// StallsSearch reports whether the search for a connection can pass a node that the step takes off the network. Its packets are
-// lost until that node is skipped. New connections do not show this, because nobody searches for them.
-func (s Step) StallsSearch(c Connection) bool {
-	passedOn := slices.ContainsFunc(c.Entries, func(entry string) bool { return entry != c.Node })
-	return passedOn && s.Before.Container && s.Disconnects() && !s.Ends
-}
-
-// DelaysReset reports whether the node of a connection loses the pods' network, and is asked for some more seconds because it has
-// a pod itself.
-func (s Step) DelaysReset(c Connection) bool {
-	losesPods := s.Kind == LosePods && !s.Ends && s.on(c.Node)
-	return losesPods && s.Before.Container && slices.Contains(s.Before.Pods, c.Node)
-}
-
-// mayHang reports whether a connection that breaks can also hang without the container.
-func (s Step) mayHang(c Connection) bool {
-	switch {
-	case c.Use == ReusedPort: // a node still has the last connection in its table
-		return true
-	case s.freezesPod(c.PodNode):
-		return true
-	case c.Use == Silent && (s.stopsNode(c.Node) || s.forgets(c.Node)): // nothing arrives that it would acknowledge
-		return true
-	case c.Service.Local:
-		return false
-	case s.forgets(c.Node): // it picks the connection up with a random source port, which the pod may know of another one
-		return true
-	case c.Node != c.PodNode && s.stopsNode(c.PodNode): // its node goes on to send packets there
-		return true
-	}
-	// The next node can choose a pod that is gone. It is still an endpoint, or that node has just returned with old endpoints.
-	return c.Use != Idle && (slices.ContainsFunc(s.Before.Pods, s.stopsNode) || s.Ends && s.Disconnects())
 }
 
 // events returns the event of the step, and the faults that were in force when it happened.
@@ -219,10 +165,6 @@ func (s Step) losesPod(c Connection) bool {
 // stopsPod reports whether the pod on a node ends or is frozen.
 func (s Step) stopsPod(node string) bool {
 	return slices.ContainsFunc(s.events(), func(e Event) bool { return e.on(node) && (e.Kind == MovePod || e.Process == App) })
-}
-
-func (s Step) freezesPod(node string) bool {
-	return slices.ContainsFunc(s.After.Faults, func(f Event) bool { return f.on(node) && f.Process == App })
 }
 
 // forgets reports whether a node loses its table of connections.

@@ -7,6 +7,7 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 	frozen := func(p Process, nodes ...string) Event { return Event{Kind: Freeze, Process: p, Nodes: nodes} }
 	// The pods are on n1 and n2.
 	missed := Event{Kind: MovePod, Nodes: []string{"n2"}, To: "n4", Missed: true}
+	move := Event{Kind: Move, To: "n2"}
 	local := func(use Use, entries ...string) Connection {
 		return Connection{Service: Service{Local: true}, Use: use, Node: "n1", PodNode: "n1", Entries: entries}
 	}
@@ -26,7 +27,8 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 	}{
 		{"the address moves", []Event{{Kind: Move, To: "n2"}}, local(Idle, "n1", "n2"), Reset, Alive},
 		{"it moves while another node is off", []Event{on(PowerFailure, "n3"), {Kind: Move, To: "n2"}}, local(Busy, "n1", "n2"), Reset, Alive},
-		{"it moves while a speaker is frozen", []Event{frozen(Speaker, "n3"), {Kind: Move, To: "n2"}}, local(Idle, "n1", "n2"), Reset, Reset},
+		{"it moves while another speaker hangs", []Event{frozen(Speaker, "n3"), move}, local(Idle, "n1", "n2"), Reset, Alive},
+		{"it moves to a frozen container", []Event{frozen(Steering, "n2"), move}, local(Idle, "n1", "n2"), Reset, Reset},
 		{"it moves to a node that may know the port", []Event{{Kind: Move, To: "n2"}}, local(ReusedPort, "n1", "n2"), Hangs, Alive},
 		{"its node is drained", []Event{on(Drain, "n1")}, local(HalfClosed, "n1", "n2"), Reset, Alive},
 		{"the speakers are updated", []Event{{Kind: RollingUpdate}}, local(Idle, "n1"), Alive, Alive},
@@ -44,7 +46,9 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"its node dies, and it sends later", []Event{on(PowerFailure, "n1")}, cluster(Idle, "n1", "n1", "n1", "n3"), Reset, Reset},
 		{"its node forgets it, and has one pod", []Event{on(FlushConntrack, "n1")}, local(Idle, "n1"), Alive, Alive},
 		{"its node forgets it, and has a choice", []Event{on(FlushConntrack, "n3")}, cluster(Idle, "n3", "n1", "n3"), Hangs, Hangs},
-		{"a node has lost its rules", []Event{on(FlushRuleset, "n3")}, local(Idle, "n1"), Hangs, Hangs},
+		{"another node has lost its rules", []Event{on(FlushRuleset, "n3")}, local(Idle, "n1"), Alive, Alive},
+		{"its node has lost its rules", []Event{on(FlushRuleset, "n1")}, local(Idle, "n1"), Hangs, Reset},
+		{"another node is split off", []Event{on(Split, "n3")}, cluster(Idle, "n1", "n1", "n1"), Alive, Alive},
 		{"a frozen kube-proxy misses a death", []Event{frozen(KubeProxy, "n3"), on(PowerFailure, "n2")}, cluster(Idle, "n3", "n1", "n3"), Hangs, Hangs},
 		{"it comes from a pod, and another node dies", []Event{on(PowerFailure, "n2")}, fromPod, Alive, Alive},
 		{"its node's network stops first, and it never sends", []Event{on(NetworkFirst, "n3")}, cluster(Silent, "n3", "n1", "n3"), Hangs, Hangs},
@@ -101,7 +105,7 @@ func TestOnlyALostNodeStallsSearches(t *testing.T) {
 		{"another node is drained", Event{Kind: Drain, Nodes: []string{"n1"}}, true, moved, false},
 	} {
 		step := Step{Event: tc.event, Before: State{Container: tc.container}}
-		if got := step.StallsSearch(tc.c); got != tc.want {
+		if got := len(step.Delays(tc.c)) > 0; got != tc.want {
 			t.Errorf("%s: the search stalls: %v, want %v", tc.name, got, tc.want)
 		}
 	}

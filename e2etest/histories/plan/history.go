@@ -119,6 +119,8 @@ type Event struct {
 	Ends    bool     // it ends the fault that the same event has begun
 	// For is how long a cordon or a brief fault lasts. For MovePod, it is the time between the old pod and the new one.
 	For time.Duration
+	// Settle is how long the judges wait after the event, if its harm does not begin at once.
+	Settle time.Duration
 	// Missed means that the router misses the announcements, while no client is connected. Clients then connect, and
 	// later the router's outdated ARP and NDP entries expire.
 	Missed bool
@@ -151,7 +153,9 @@ func (e Event) stops() bool { return e.is(PowerFailure, Shutdown, NetworkFirst, 
 type Step struct {
 	Event
 	Before, After State
-	cluster       Cluster
+	// SinceFreeze is the time from the last freeze of a steering container to the event. The player sets it.
+	SinceFreeze time.Duration
+	cluster     Cluster
 }
 
 // Steps returns the steps of the history.
@@ -160,7 +164,7 @@ func (h History) Steps() []Step {
 	state := h.Start
 	for _, e := range h.Events {
 		next := state.after(e)
-		steps = append(steps, Step{e, state, next, h.Cluster})
+		steps = append(steps, Step{Event: e, Before: state, After: next, cluster: h.Cluster})
 		state = next
 	}
 	return steps

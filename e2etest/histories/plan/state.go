@@ -11,8 +11,8 @@ type State struct {
 	Pods      []string // the nodes that have a pod of the Services, one each
 	Faults    []Event  // that are in force, including drains
 
-	// stale: endpoints have changed, and a frozen process does not know that.
-	stale bool
+	// unseen are the changes of endpoints and nodes that a frozen process does not know of.
+	unseen []Event
 	// inherited: speakers have started while an address may have been away from its pods. It stays there until these change.
 	inherited bool
 }
@@ -33,14 +33,28 @@ func (s State) after(e Event) State {
 	case e.is(AddContainer, RemoveContainer):
 		s.Container = e.Kind == AddContainer
 	}
-	changesEndpoints := e.Kind == MovePod || e.Disconnects() || e.Process == App || e.Process == Kubelet
-	s.stale = (s.stale || changesEndpoints) && (s.Frozen(Speaker) || s.Frozen(KubeProxy) || s.Frozen(APIServer))
+	switch {
+	case !s.Frozen(Speaker) && !s.Frozen(KubeProxy) && !s.Frozen(APIServer):
+		s.unseen = nil
+	case e.is(MovePod, FlushRuleset) || e.Disconnects() || e.Process == App || e.Process == Kubelet:
+		s.unseen = append(slices.Clone(s.unseen), e)
+	}
 	return s
 }
 
 // Has reports whether a fault of one of these kinds is in force.
 func (s State) Has(kinds ...Kind) bool {
 	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.is(kinds...) })
+}
+
+// nodesWith returns the nodes on which a fault is in force. Only a freeze has a process.
+func (s State) nodesWith(kind Kind, p Process) (nodes []string) {
+	for _, f := range s.Faults {
+		if f.Kind == kind && f.Process == p {
+			nodes = append(nodes, f.Nodes...)
+		}
+	}
+	return nodes
 }
 
 // Disturbed reports whether a fault other than a drain is in force.
@@ -77,11 +91,8 @@ func (s State) Sound(node string) bool {
 	return !slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind != Drain && f.Process != Steering && f.on(node) })
 }
 
-// Serves reports whether a cluster without the steering container serves all new connections, once it has settled. It
-// does not notice that a node has lost kube-proxy's rules, and both sides of a split attract clients.
-func (s State) Serves() bool {
-	return slices.ContainsFunc(s.Pods, s.Sound) && !s.stale && !s.Has(FlushRuleset, Split)
-}
+// Serves reports whether the Services have a pod on a sound node. All new connections must then work, or have an excuse.
+func (s State) Serves() bool { return slices.ContainsFunc(s.Pods, s.Sound) }
 
 // Reports reports whether heraldctl can know what clients see. That takes a speaker that runs. One side of a split
 // cannot reach the API server.
