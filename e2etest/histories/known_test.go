@@ -11,7 +11,7 @@ import (
 type knownFault struct {
 	letter string
 	what   string
-	// seed is a history that always shows the fault. It is 0 if the fault depends on a race.
+	// seed is a recorded history that always shows the fault. It is 0 if the fault depends on a race.
 	seed uint64
 	// plain is set if the fault also occurs without the steering container.
 	plain bool
@@ -22,11 +22,30 @@ type knownFault struct {
 // knownFaults is the table of expected failures. When you have fixed a fault, its seed fails until you delete its row. A violation
 // counts for the first row that explains it.
 var knownFaults = []knownFault{{
-	letter: "A", seed: 1260, plain: true,
+	letter: "A", seed: 900006, plain: true,
 	what: "a node that has lost the cluster takes the address of a speaker that hangs, and the stand-in does not take it back",
 	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
 		speakerHangs := step.Kind == plan.Freeze && step.Process == plan.Speaker && !step.Ends
-		return v.is(notServed) && speakerHangs && step.Before.Has(plan.LosePods)
+		return v.is(notServed, hangs) && speakerHangs && step.Before.Has(plan.LosePods)
+	},
+}, {
+	letter: "B", seed: 900007, plain: true,
+	what: "with BGP, a node that has lost the cluster keeps attracting traffic, and heraldctl status can miss that",
+	explains: func(v violation, step plan.Step, c plan.Cluster) bool {
+		return v.is(notServed, unreported) && c.BGP && step.After.Has(plan.LosePods, plan.Split)
+	},
+}, {
+	letter: "C", seed: 900008, plain: true,
+	what: "with BGP, heraldctl status calls a Service reachable when only frozen speakers are left to announce it",
+	explains: func(v violation, step plan.Step, c plan.Cluster) bool {
+		return v.is(unreported) && c.BGP && v.service.Local && step.After.Frozen(plan.Speaker) && !step.After.Serves()
+	},
+}, {
+	letter: "D", seed: 900009,
+	what: "with AllNodes, connections of a lost node hang instead of being reset while the speaker of a third node is frozen",
+	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
+		losesNode := step.Disconnects() && !step.Ends
+		return v.is(hangs) && v.service.AllNodes && losesNode && step.Before.Container && step.Before.Frozen(plan.Speaker)
 	},
 }}
 

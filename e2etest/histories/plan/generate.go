@@ -18,7 +18,7 @@ const (
 )
 
 // Generate returns the history of a seed. A change of this file gives other histories to all seeds that are not
-// recorded, so the table of known faults then needs new seeds.
+// recorded.
 func Generate(seed uint64) History {
 	if h, isRecorded := recorded[seed]; isRecorded {
 		h.Seed = seed
@@ -223,8 +223,8 @@ func (g *generator) possible(e Event) bool {
 		return s.Has(Freeze) && !g.waited
 	case Isolate, Split: // a lab has one partition at a time
 		return !s.Has(Isolate, Split) && g.keepsMajority(e)
-	case LosePods: // routers would go on to use the node
-		return g.cluster.TwoNetworks && !g.cluster.BGP && g.keepsMajority(e)
+	case LosePods:
+		return g.cluster.TwoNetworks && g.keepsMajority(e)
 	case PowerFailure, PullCable, Shutdown, NetworkFirst, Halt:
 		return g.keepsMajority(e)
 	}

@@ -87,4 +87,60 @@ var recorded = map[uint64]History{
 			{Kind: Drain, Nodes: []string{"n5"}, Ends: true},
 		},
 	},
+	// Known fault A: n2 has lost the cluster when the owner's speaker hangs. It takes the address two seconds later.
+	900006: {
+		Cluster: Cluster{
+			Nodes: []string{"n1", "n2", "n3", "n4", "n5", "n6"}, TwoNetworks: true, Filters: true, Caller: "n1",
+			Services: []Service{{Name: "local-entrynode", Local: true, IPv6: true, Owner: "n5"}},
+		},
+		Start: State{Container: true, Pods: []string{"n1", "n2", "n5"}},
+		Events: []Event{
+			{Kind: LosePods, Nodes: []string{"n2"}},
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n5"}, Settle: 3 * time.Second},
+			{Kind: LosePods, Nodes: []string{"n2"}, Ends: true},
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n5"}, Ends: true},
+		},
+	},
+	// Known fault B: n3 reaches no pod, and keeps its session with the router.
+	900007: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, TwoNetworks: true, BGP: true, Services: []Service{
+			{Name: "cluster-entrynode", TCPOnly: true, IPv4: true},
+		}},
+		Start: State{Container: true, Pods: []string{"n1", "n2"}},
+		Events: []Event{
+			{Kind: LosePods, Nodes: []string{"n3"}},
+			{Kind: LosePods, Nodes: []string{"n3"}, Ends: true},
+		},
+	},
+	// Known fault C: the router loses its last route with n4. Only the speaker of n1 still runs.
+	900008: {
+		Cluster: Cluster{
+			Nodes: []string{"n1", "n2", "n3", "n4"}, TwoNetworks: true, BGP: true, Filters: true, Caller: "n2",
+			Services: []Service{{Name: "local-allnodes", Local: true, AllNodes: true, Affinity: true, NoFlow: true, IPv4: true}},
+		},
+		Start: State{Container: true, Pods: []string{"n2", "n3", "n4"}},
+		Events: []Event{
+			{Kind: BlockManagement, Nodes: []string{"n3"}, For: time.Second},
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n2", "n3"}},
+			{Kind: Drain, Nodes: []string{"n4"}},
+			{Kind: Drain, Nodes: []string{"n4"}, Ends: true},
+			{Kind: PowerFailure, Nodes: []string{"n4"}},
+			{Kind: PowerFailure, Nodes: []string{"n4"}, Ends: true},
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n2", "n3"}, Ends: true},
+		},
+	},
+	// Known fault D: connections of n2 hang after its death, also those that enter at n3, which is sound.
+	900009: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3", "n4"}, Services: []Service{
+			{Name: "local-allnodes", Local: true, AllNodes: true, IPv4: true, IPv6: true, Owner: "n3"},
+			{Name: "tcp", Local: true, AllNodes: true, TCPOnly: true, IPv4: true, IPv6: true, Owner: "n3"},
+		}},
+		Start: State{Container: true, Pods: []string{"n1", "n2", "n3"}},
+		Events: []Event{
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n1"}},
+			{Kind: PowerFailure, Nodes: []string{"n2"}},
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n1"}, Ends: true},
+			{Kind: PowerFailure, Nodes: []string{"n2"}, Ends: true},
+		},
+	},
 }
