@@ -27,7 +27,7 @@ func twoNetworks(t *testing.T) (s *speakers, members []network.Member) {
 		}
 		facts[name] = cluster.NodeOf(readyNode(name))
 		m := alive(name, on("mgmt0", "10.0.0.0/24"), on("eth0", "192.0.2.0/24"))
-		m.Health.Interfaces[1].MAC = simMAC(name)
+		m.Health.Interfaces[1].MAC = macOf(name)
 		members = append(members, m)
 	}
 	s.nodes(facts)
@@ -47,7 +47,7 @@ func twoNetworks(t *testing.T) (s *speakers, members []network.Member) {
 func answered(p *node, questions []network.Question) map[netip.Addr]network.Answer {
 	out := map[netip.Addr]network.Answer{}
 	for _, q := range questions {
-		out[q.Addr] = network.Answer{MAC: simMAC(p.claim(q.Addr).Node)}
+		out[q.Addr] = network.Answer{MAC: macOf(p.claim(q.Addr).Node)}
 	}
 	return out
 }

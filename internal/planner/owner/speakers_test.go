@@ -154,3 +154,6 @@ func (s *speakers) owners(t testing.TB) map[string]int {
 	}
 	return counts
 }
+
+// macOf returns the MAC of a node on the clients' link.
+func macOf(node string) network.MAC { return network.MAC{2, 0, 0, 0, 0, node[len(node)-1]} }

@@ -27,7 +27,7 @@ func withOwnAddresses(t *testing.T) (*speakers, []network.Member) {
 }
 
 func neighbor(node string) network.Neighbor {
-	return network.Neighbor{Interface: "eth0", MAC: simMAC(node)}
+	return network.Neighbor{Interface: "eth0", MAC: macOf(node)}
 }
 
 func TestFutureHeirsAskASuspectedOwnerOnTheClientsLink(t *testing.T) {
