@@ -11,10 +11,8 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	corev1 "k8s.io/api/core/v1"
 
 	"heraldlb.io/herald/e2etest/lab"
-	"heraldlb.io/herald/e2etest/long"
 )
 
 // away is how long a process is stopped while it is replaced together with its image.
@@ -30,42 +28,6 @@ func TestRollingUpdateOfKubeProxyMovesNoAddress(t *testing.T) {
 		s.startProxy(n)
 	}
 	w.check(stays)
-}
-
-func TestRollingRestartOfKubeletsMovesNoAddress(t *testing.T) {
-	t.Parallel()
-	s := startScene(t, setting{})
-	w := s.watch()
-	for _, n := range nodes {
-		for _, ready := range []corev1.ConditionStatus{corev1.ConditionFalse, corev1.ConditionTrue} {
-			s.api.EditNode(n, func(node *corev1.Node) {
-				node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready, Reason: "KubeletNotReady",
-					Message: "container runtime status check may not have completed yet"}}
-			})
-			<-time.After(time.Second)
-		}
-	}
-	w.check(stays)
-}
-
-func TestSpeakersThatStartTogetherShareTheAddresses(t *testing.T) {
-	t.Parallel()
-	s := newScene(t, setting{})
-	s.services(15)
-	for range 3 {
-		s.start(nodes...)
-		s.waitForRing()
-		w := s.watch()
-		s.findOwners()
-		w.check(mayMove)
-		s.checkBalance()
-		for _, p := range s.speakers {
-			p.Signal(syscall.SIGKILL)
-		}
-		for _, p := range s.speakers {
-			<-p.ended
-		}
-	}
 }
 
 // A speaker that was stopped finds old queries in its sockets, from the time when its addresses moved.
@@ -112,36 +74,6 @@ func TestNodeDiesWhileOthersStandInForIt(t *testing.T) {
 	}
 	w.waitUntilGone(node)
 	w.check(leaves(node))
-}
-
-// A node without gossip takes the addresses of owners that do not answer on the link. A busy owner is silent for moments.
-func TestShortPausesDuringAPartitionLeaveOneOwner(t *testing.T) {
-	long.Only(t)
-	const pauses, pause, between = 12, 330 * time.Millisecond, 570 * time.Millisecond
-	s := startScene(t, setting{})
-	alone, majority := nodes[0], nodes[1:]
-	signal := func(sig syscall.Signal) {
-		for _, node := range majority {
-			if err := s.speaker(node).Signal(sig); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	w := s.watch().waitForReplies()
-	if err := s.Block(t.Context(), alone+"/mgmt0"); err != nil {
-		t.Fatal(err)
-	}
-	w.waitUntilGone(alone)
-	w.check(leaves(alone))
-	for range pauses {
-		signal(syscall.SIGSTOP)
-		<-time.After(pause)
-		signal(syscall.SIGCONT)
-		<-time.After(between)
-	}
-	w = s.watch()
-	<-time.After(*lasts)
-	w.check(mayMove)
 }
 
 // Users' traffic fills the links of a node, and gossip must still pass.

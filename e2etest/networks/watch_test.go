@@ -99,9 +99,6 @@ func staysDespite(node string) expectation {
 	}
 }
 
-// mayMove accepts every owner.
-func mayMove(seen) string { return "" }
-
 // late returns how much the machine may have delayed a move. The router's kernel always replies for the router's
 // address, so silence shows how busy the machine was.
 func (w *watch) late() time.Duration {
