@@ -64,7 +64,7 @@ var limits = []*limit{
 }
 
 // check charges a look in which a rule is violated to the first limit that applies and has time left. Without one, the rule is
-// broken. A limit gets its time back only when the rule holds again.
+// broken. A limit gets its time back when the rule holds again, or with the next failure.
 func (s *service) check(rule Rule, violated bool) {
 	used := s.excused[rule]
 	if !violated {
@@ -99,8 +99,11 @@ func (s *service) allCandidates(is func(*node) bool) bool {
 	return slices.ContainsFunc(s.w.nodes, s.couldGoTo) && !slices.ContainsFunc(s.w.nodes, isOther)
 }
 
+// awaitsSpeakers reports whether all speakers that could take the address have just started, and found it unserved.
 func (s *service) awaitsSpeakers() bool {
-	return s.allCandidates(func(n *node) bool { return s.w.now()-n.process.started <= firstAnswer })
+	return s.allCandidates(func(n *node) bool {
+		return s.served <= n.process.started && s.w.now()-n.process.started <= firstAnswer
+	})
 }
 
 // wasSplit reports whether one of the nodes that answer has just been on another side of the clients' network.

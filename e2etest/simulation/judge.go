@@ -41,6 +41,7 @@ type record struct {
 	leaves map[*node]time.Time // when the address last had a cause to leave a node
 	draws  map[*node]time.Time // and to go to one
 
+	served    time.Duration                     // when an answer last named a node that serves
 	disturbed time.Time                         // see noteChange
 	excused   map[Rule]map[*limit]time.Duration // for the rules that are violated now
 }
@@ -118,6 +119,9 @@ func (s *service) traceAnswers() {
 func (s *service) judge() {
 	answered := slices.ContainsFunc(s.named, func(n *node) bool { return n.lan.reachesCore() })
 	served := slices.ContainsFunc(s.named, s.servedBy)
+	if served {
+		s.served = s.w.now()
+	}
 	// With policy Cluster, no node can know better than the majority which pods work.
 	isBetter := func(n *node) bool { return s.couldGoTo(n) && (s.local || n.hasMajority()) }
 	misleads := func(n *node) bool { return !s.servedBy(n) && !slices.Contains(s.named, n) }

@@ -35,7 +35,7 @@ func Generate(seed uint64) Script {
 	if g.oneIn(2) {
 		g.script.Option = pick(g.Rand, options)
 	}
-	for range 1 + g.IntN(3) {
+	for range pick(g.Rand, []int{1, 1, 1, 2, 3}) { // a history ends with the first address that breaks a rule
 		g.add(0, Create, nil, 0)
 	}
 	at := g.between(time.Second, 10*time.Second)
@@ -88,7 +88,7 @@ func (g *generator) nodes(action Action, near []string) []string {
 		g.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		return slices.Sorted(slices.Values(all[:1+g.IntN(len(all))]))
 	}
-	if len(near) > 0 && g.oneIn(2) {
+	if len(near) > 0 && !g.oneIn(3) {
 		all = near
 	}
 	return []string{pick(g.Rand, all)}
