@@ -18,8 +18,7 @@ func (p *player) judgePlacement(step plan.Step) {
 			continue
 		}
 		err := p.tryPlacement(step, t)
-		if err != nil && step.Inherits(t.service) {
-			p.excuse(plan.Inherited, t.addr, 0)
+		if err != nil && p.excusePlacement(step, t) {
 			continue
 		}
 		for ; err != nil && time.Now().Before(deadline); err = p.tryPlacement(step, t) {
@@ -29,6 +28,16 @@ func (p *player) judgePlacement(step plan.Step) {
 			p.report(violation{symptom: farFromPod, service: t.service, details: fmt.Sprintf("%s: %v", t.service.Name, err)})
 		}
 	}
+}
+
+// excusePlacement reports whether an address has an excuse to be away from its pods.
+func (p *player) excusePlacement(step plan.Step, t target) bool {
+	p.clients.updateEntries()
+	limits := step.Stays(plan.Connection{Service: t.service, Use: plan.Fresh, Entries: p.clients.entries[t.addr]})
+	if len(limits) > 0 {
+		p.excuse(limits[0], t.addr, 0)
+	}
+	return len(limits) > 0
 }
 
 func (p *player) tryPlacement(step plan.Step, t target) error {

@@ -17,6 +17,7 @@ const (
 	reset       // a connection that should survive breaks in this step
 	hang        // a connection that may break in this step hangs
 	delay       // a connection shows its outcome Most later. Most is twice the manual's time, because TCP doubles its pauses
+	far         // a node without a pod serves new connections after this step
 )
 
 const (
@@ -151,14 +152,19 @@ var excuses = []struct {
 	}, func(s Step, c Connection) bool {
 		return s.Process != Steering && s.containerHangs(s.After, c) && (s.ends(c) || !s.keepsEntry(c))
 	}},
-}
 
-// The excuses of the judges of placement and truth. Each covers one address in one step.
-var (
-	Inherited = excuse.Limit{
+	{far, excuse.Limit{
 		Name: "an address stays with a restarted speaker", Page: "layer2.md",
 		Quote: "the owner's speaker has restarted, it stays until a pod is deleted or the owner is cordoned",
-	}
+	}, func(s Step, c Connection) bool { return s.After.inherited && !c.Service.AllNodes }},
+	{far, excuse.Limit{
+		Name: "an entry node with a fault gives nothing away", Page: "layer2.md",
+		Quote: "Both nodes must [steer](steering.md), and share a subnet",
+	}, func(s Step, c Connection) bool { return slices.ContainsFunc(c.Entries, s.After.runsWithFault) }},
+}
+
+// The excuses of the judge of truth. Each covers one address in one step.
+var (
 	NoRouter = excuse.Limit{
 		Name: "no router to check an address through", Page: "reachability.md",
 		Quote: "a node needs a session of the same IP family with a router in its own subnet",
@@ -184,6 +190,9 @@ func (s Step) limits(h harm, c Connection) (all []excuse.Limit) {
 
 // Outages returns the limits that let a new connection fail. Such a connection has entries, but no nodes yet.
 func (s Step) Outages(c Connection) []excuse.Limit { return s.limits(outage, c) }
+
+// Stays returns the limits that let a new connection miss the nodes with pods.
+func (s Step) Stays(c Connection) []excuse.Limit { return append(s.limits(far, c), s.Outages(c)...) }
 
 // Delays returns the limits that give a connection more time to show its outcome.
 func (s Step) Delays(c Connection) []excuse.Limit { return s.limits(delay, c) }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestManualStatesEachLimit(t *testing.T) {
-	limits := []excuse.Limit{Inherited, NoRouter, ChecksReturn}
+	limits := []excuse.Limit{NoRouter, ChecksReturn}
 	for _, e := range excuses {
 		limits = append(limits, e.limit)
 	}

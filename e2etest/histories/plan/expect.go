@@ -122,7 +122,7 @@ func (s Step) FollowsPods(svc Service) bool {
 		return !slices.ContainsFunc(s.After.Faults, func(f Event) bool { return f.on(node) })
 	}
 	steers := s.After.Container && len(s.cluster.SecondRack) == 0 && !s.cluster.Forwards
-	if svc.Local || !steers || !s.After.runningNodesAreSound() || !slices.ContainsFunc(s.After.Pods, inService) {
+	if svc.Local || !steers || !slices.ContainsFunc(s.After.Pods, inService) {
 		return false
 	}
 	if svc.AllNodes {
@@ -132,9 +132,6 @@ func (s Step) FollowsPods(svc Service) bool {
 	replacesOnlyPod := s.Kind == MovePod && len(s.Before.Pods) == 1 && len(s.Before.Faults) == 0
 	return !s.cluster.BGP && (survivesMove || replacesOnlyPod)
 }
-
-// Inherits reports whether the excuse Inherited covers the addresses of a Service.
-func (s Step) Inherits(svc Service) bool { return s.After.inherited && !svc.AllNodes }
 
 // IsNear reports whether a node with a pod serves a connection. With PreferSameNode, it must be that of its own pod.
 func (s Step) IsNear(c Connection) bool {
@@ -146,7 +143,9 @@ func (s Step) IsNear(c Connection) bool {
 func (s Step) Tells(c Connection) bool {
 	stopsInOrder := s.is(Shutdown, Halt) && !s.Ends && s.on(c.Node)
 	outside := c.Use != Outgoing && !c.Inside
-	return stopsInOrder && s.Before.Container && s.Before.runningNodesAreSound() && c.Use != Fresh && outside
+	way := append([]string{c.Node, c.PodNode}, c.Entries...)
+	hindered := s.Before.Frozen(APIServer) || slices.ContainsFunc(way, s.Before.runsWithFault)
+	return stopsInOrder && s.Before.Container && !hindered && c.Use != Fresh && outside
 }
 
 // events returns the event of the step, and the faults that were in force when it happened.

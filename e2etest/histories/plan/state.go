@@ -62,9 +62,7 @@ func (s State) Disturbed() bool {
 	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind != Drain })
 }
 
-func (s State) runningNodesAreSound() bool {
-	return !slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Kind != Drain && !f.stops() })
-}
+func (s State) runsWithFault(node string) bool { return !s.faultless(node) && !s.Off(node) }
 
 // Frozen reports whether a process is frozen on any node.
 func (s State) Frozen(p Process) bool {
