@@ -259,7 +259,7 @@ func (a *assignments) recount(t *allocation) {
 		t.pool = p
 		t.count(1)
 		a.charge(t, 1)
-		a.waiting.retry() // the quota of the former pool has room again
+		a.retryAt(t.addr) // another holder may wait for this pool, and the quota of the former one has room again
 	}
 }
 

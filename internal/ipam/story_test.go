@@ -533,3 +533,15 @@ func TestStory(t *testing.T) {
 		}
 	}
 }
+
+func TestSharerStopsWaitingWhenItsAddressChangesPool(t *testing.T) {
+	tell(t, []step{
+		{"a pool has one address", "pools old: 192.0.2.1", ""},
+		{"a gets it", "allocate a 4 pool=old key=k ports=80", "192.0.2.1@old"},
+		{"b shares it", "allocate b 4 pool=old key=k ports=81", "192.0.2.1@old"},
+		{"the address goes to a draining pool", "pools new: 192.0.2.1 drain; old: 192.0.2.9", ""},
+		{"b requests that pool, but the address counts for a's", "allocate b 4 pool=new key=k ports=81", "192.0.2.1@old PoolDraining"},
+		{"a requests it too", "allocate a 4 pool=new key=k ports=80", "192.0.2.1@new"},
+		{"so b has what it requests", "serve", "b: 192.0.2.1@new"},
+	})
+}
