@@ -13,6 +13,9 @@ import (
 	"heraldlb.io/herald/e2etest/simulation/script"
 )
 
+// quickPlays is how often CI plays one script at most.
+const quickPlays = 100
+
 var showTrace = flag.Bool("story", false, "print what happens in each script, also if it gives the expected verdict")
 
 func parse(t *testing.T, text string) script.Script {
@@ -46,6 +49,9 @@ func replay(t *testing.T, s script.Script, tally *excuse.Tally, trace *strings.B
 func check(t *testing.T, text string, tally *excuse.Tally) Result {
 	t.Helper()
 	s := parse(t, text)
+	if s.Plays > quickPlays {
+		long.Only(t)
+	}
 	var trace strings.Builder
 	result := replay(t, s, tally, &trace)
 	switch {
@@ -95,6 +101,9 @@ func TestOneEventAtATime(t *testing.T) {
 			}
 			if event == "pause n1" && c.nodes == 2 {
 				continue // see testdata/faults/paused-node-takes-its-address-back.txt
+			}
+			if event == "block n1 lan" && c.networks == 1 && c.owner == "n2" {
+				continue // see testdata/faults/node-claims-while-it-is-cut-off.txt
 			}
 			next := c.owner
 			if movesAddresses {
