@@ -3,6 +3,7 @@ package histories
 import (
 	"bytes"
 	"fmt"
+	"net/netip"
 	"os/exec"
 	"time"
 
@@ -40,16 +41,19 @@ func (p *player) frameRate(state plan.State, d time.Duration) float64 {
 }
 
 // judgeQuiet finds packets that circulate or multiply. It counts frames for some time, and for a whole round if they are many.
-// A node without kube-proxy's rules sends packets for Services back to the router, so they circulate with any load balancer.
 func (p *player) judgeQuiet(state plan.State, d time.Duration) {
-	if state.Has(plan.FlushRuleset) || p.hasFound(noisy) {
+	if p.hasFound(noisy) {
 		return
 	}
 	rate, limit := p.frameRate(state, d), louder*p.quiet+burst
 	if rate > limit && d < round {
 		rate = p.frameRate(state, round)
 	}
-	if rate > limit {
+	switch {
+	case rate <= limit:
+	case state.Has(plan.FlushRuleset) && !state.Container: // the node sends packets for Services back to the router
+		p.excuse(plan.UnnoticedFlush, netip.IPv4Unspecified(), 0) // the switches do not count frames by address
+	default:
 		p.report(violation{symptom: noisy, details: fmt.Sprintf("%.0f frames per second, and %.0f before the history", rate, p.quiet)})
 	}
 }

@@ -26,7 +26,7 @@ const (
 
 // session is a UDP flow or the affinity of a client, with what the pod saw of it before an event.
 type session struct {
-	service plan.Service
+	target
 	name    string
 	ask     func() (app.Answer, error)
 	first   app.Answer
@@ -69,7 +69,7 @@ func (cs *clients) flowsOf(t target) (all []*session) {
 			flow.SetReadDeadline(time.Now().Add(connectTimeout))
 			return probe.Datagram(flow)
 		}
-		all = append(all, &session{service: t.service, name: fmt.Sprintf("a %s UDP flow of %s", kind, t), ask: ask, expires: expires})
+		all = append(all, &session{target: t, name: fmt.Sprintf("a %s UDP flow of %s", kind, t), ask: ask, expires: expires})
 	}
 	for range youngSessions {
 		add("young", cs.newFlow(t), time.Now().Add(youngTimeout))
@@ -95,7 +95,7 @@ func (cs *clients) affinitiesOf(t target) (all []*session) {
 			}
 			return answer, err
 		}
-		all = append(all, &session{service: t.service, name: fmt.Sprintf("the affinity of %v to %s", client, t.addr), ask: ask})
+		all = append(all, &session{target: t, name: fmt.Sprintf("the affinity of %v to %s", client, t.addr), ask: ask})
 	}
 	add(t.from, cs.lab.Dialer(t.from))
 	if t.from == lab.Client && t.addr.Is4() {
@@ -118,18 +118,28 @@ func (cs *clients) dialerOf(visitor net.IP) probe.DialFunc {
 }
 
 // judgeSessions finds sessions that reach another pod than before the event, or reach their pod from another source.
-func (p *player) judgeSessions(sessions []*session) {
+func (p *player) judgeSessions(step plan.Step, sessions []*session) {
 	for _, lb := range p.services {
-		var checks group
-		for _, s := range sessions {
-			if s.service == lb.Service && (s.expires.IsZero() || time.Now().Before(s.expires)) {
-				checks.run(func() error { return wrap(s.name, s.check()) })
+		for _, addr := range lb.addrs {
+			switch err := checkSessions(sessions, addr); {
+			case err == nil:
+			case step.Rehashes(lb.Service):
+				p.excuse(plan.Rehashed, addr, 0)
+			default:
+				p.report(violation{symptom: sessionLost, service: lb.Service, details: fmt.Sprintf("%s: %v", lb.Name, err)})
 			}
 		}
-		if err := checks.wait(); err != nil {
-			p.report(violation{symptom: sessionLost, service: lb.Service, details: fmt.Sprintf("%s: %v", lb.Name, err)})
+	}
+}
+
+func checkSessions(sessions []*session, to netip.Addr) error {
+	var checks group
+	for _, s := range sessions {
+		if s.addr == to && (s.expires.IsZero() || time.Now().Before(s.expires)) {
+			checks.run(func() error { return wrap(s.name, s.check()) })
 		}
 	}
+	return checks.wait()
 }
 
 func (s *session) check() error {

@@ -24,9 +24,9 @@ import (
 // verdict, and another controller may have to take the lead first.
 const reportsFollow = 35 * time.Second
 
-// judgeTruth finds reports that disagree with what the clients see.
+// judgeTruth finds reports that disagree with what the clients see. Without the API server, there are none to read.
 func (p *player) judgeTruth(state plan.State) {
-	if !state.Reports(p.Cluster) || p.hasFound(falseAlarm, unreported) {
+	if state.Frozen(plan.APIServer) || p.hasFound(falseAlarm, unreported) {
 		return
 	}
 	limit, cancel := context.WithTimeout(p.Context(), reportsFollow)
@@ -54,21 +54,27 @@ func (p *player) compareReports(ctx context.Context, state plan.State) error {
 		return err
 	}
 	for _, s := range p.services {
-		claims := []claim{claimOfStatus(status, s)}
-		if state.Controls(p.Cluster) {
-			svc, err := p.kube.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, s.Name, metav1.GetOptions{})
-			if err != nil {
-				return err
-			}
-			claims = append(claims, claimOfCondition(svc))
+		if err := p.compare(s, claimOfStatus(status, s), failed); err != nil {
+			return err
 		}
-		for _, c := range claims {
-			if err := p.compare(s, c, failed); err != nil {
-				return err
-			}
+		if err := p.compareCondition(ctx, state, s, failed); err != nil {
+			return err
 		}
 	}
 	return p.compareDoctor(ctx, state, status, len(failed) > 0)
+}
+
+func (p *player) compareCondition(ctx context.Context, state plan.State, s loadBalancer, failed failures) error {
+	svc, err := p.kube.CoreV1().Services(metav1.NamespaceDefault).Get(ctx, s.Name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	err = p.compare(s, claimOfCondition(svc), failed)
+	if limits := state.OldConditions(p.Cluster); err != nil && len(limits) > 0 {
+		p.excuse(limits[0], s.addrs[0], 0)
+		return nil
+	}
+	return err
 }
 
 // claim is what one of Herald's reports says of a Service. If it does not know, it is neither fine nor an alarm.

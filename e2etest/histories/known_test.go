@@ -32,7 +32,8 @@ var knownFaults = []knownFault{{
 	letter: "B", seed: 900007, plain: true,
 	what: "with BGP, a node that has lost the cluster keeps attracting traffic, and heraldctl status can miss that",
 	explains: func(v violation, step plan.Step, c plan.Cluster) bool {
-		return v.is(notServed, unreported) && c.BGP && step.After.Has(plan.LosePods, plan.Split)
+		losesReplies := v.is(hangs) && v.service.Egress
+		return (v.is(notServed, unreported) || losesReplies) && c.BGP && step.After.Has(plan.LosePods, plan.Split)
 	},
 }, {
 	letter: "C", seed: 900008, plain: true,
@@ -46,6 +47,26 @@ var knownFaults = []knownFault{{
 	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
 		losesNode := step.Disconnects() && !step.Ends
 		return v.is(hangs) && v.service.AllNodes && losesNode && step.Before.Container && step.Before.Frozen(plan.Speaker)
+	},
+}, {
+	letter: "E", seed: 900010, plain: true,
+	what: "heraldctl status calls a Service reachable while all speakers are frozen",
+	explains: func(v violation, step plan.Step, c plan.Cluster) bool {
+		return v.is(unreported) && step.After.Running(plan.Speaker, c.Nodes) == 0
+	},
+}, {
+	letter: "F", seed: 900011, plain: true,
+	what: "reports ignore what clients get from a node that only they can reach",
+	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
+		return v.is(unreported, falseAlarm) && step.After.Has(plan.Split)
+	},
+}, {
+	letter: "G",
+	what:   "after a flush, a node counts as healthy when kube-proxy has written the rules of one IP version again",
+	explains: func(v violation, step plan.Step, c plan.Cluster) bool {
+		hasOtherVersion := func(s plan.Service) bool { return s.IPv4 && v.service.IPv6 || s.IPv6 && v.service.IPv4 }
+		staysFlushed := step.Before.Has(plan.FlushRuleset) && step.After.Has(plan.FlushRuleset)
+		return v.is(notServed) && staysFlushed && slices.ContainsFunc(c.Services, hasOtherVersion)
 	},
 }}
 

@@ -102,7 +102,7 @@ func (p *player) playStep(step plan.Step, last bool) {
 	p.judgeConnections(step)
 	p.judgePlacement(step)
 	stop()
-	p.judgeSessions(sessions)
+	p.judgeSessions(step, sessions)
 	idle := glance
 	if last { // no later event would show what the speakers' next attempts cause
 		idle = round

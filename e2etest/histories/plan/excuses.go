@@ -33,10 +33,7 @@ var excuses = []struct {
 	limit  excuse.Limit
 	covers func(Step, Connection) bool
 }{
-	{outage, excuse.Limit{
-		Name: "only the container notices flushed rules", Page: "operations.md",
-		Quote: "also remove kube-proxy's, and kube-proxy still reports that it is healthy",
-	}, func(s Step, c Connection) bool {
+	{outage, UnnoticedFlush, func(s Step, c Connection) bool {
 		return !s.After.Container && s.entersAt(c, s.After.nodesWith(FlushRuleset, ""))
 	}},
 	{outage, excuse.Limit{
@@ -130,6 +127,13 @@ var excuses = []struct {
 		return !c.Service.Local && c.Use != Idle && (slices.ContainsFunc(s.Before.Pods, s.stopsNode) || returnsWithOldEndpoints)
 	}},
 	{hang, excuse.Limit{
+		Name: "the serving node's conntrack table is flushed", Page: "steering.md",
+		Quote: "its connections with policy Cluster are reset or hang, as without steering",
+	}, func(s Step, c Connection) bool {
+		// The kernel picks the connection up with a random source port, which the pod may know of another one.
+		return s.forgets(c.Node) && !c.Service.Local
+	}},
+	{hang, excuse.Limit{
 		Name: "the client reuses a port", Page: "steering-internals.md",
 		Quote: "A client can open a connection from the port of an old one that another node still has in its table",
 	}, func(_ Step, c Connection) bool { return c.Use == ReusedPort }},
@@ -163,8 +167,16 @@ var excuses = []struct {
 	}, func(s Step, c Connection) bool { return slices.ContainsFunc(c.Entries, s.After.runsWithFault) }},
 }
 
-// The excuses of the judge of truth. Each covers one address in one step.
+// The excuses of the other judges. Each covers one address in one step.
 var (
+	UnnoticedFlush = excuse.Limit{
+		Name: "only the container notices flushed rules", Page: "operations.md",
+		Quote: "also remove kube-proxy's, and kube-proxy still reports that it is healthy",
+	}
+	Rehashed = excuse.Limit{
+		Name: "a hash gives a session to another node", Page: "concepts.md",
+		Quote: "It keeps only TCP connections: UDP flows continue on the new node",
+	}
 	NoRouter = excuse.Limit{
 		Name: "no router to check an address through", Page: "reachability.md",
 		Quote: "a node needs a session of the same IP family with a router in its own subnet",
@@ -173,7 +185,26 @@ var (
 		Name: "checks return to their own node", Page: "reachability.md",
 		Quote: "steering can give each node its own connections back. The result is then unknown",
 	}
+	noWitness = excuse.Limit{
+		Name: "no speaker runs", Page: "reachability.md",
+		Quote: "If the only running speaker hangs, no other speaker can report that. The condition then keeps its last value",
+	}
+	noController = excuse.Limit{
+		Name: "no controller runs", Page: "operations.md",
+		Quote: "While no controller is running, new Services wait, and the conditions of Services do not change",
+	}
 )
+
+// OldConditions returns the limits that let the condition Reachable keep an outdated value.
+func (s State) OldConditions(c Cluster) (all []excuse.Limit) {
+	if s.Running(Controller, controllerNodes) == 0 {
+		all = append(all, noController)
+	}
+	if s.Running(Speaker, c.Nodes) == 0 {
+		all = append(all, noWitness)
+	}
+	return all
+}
 
 // limits returns the limits that allow a harm for a connection.
 func (s Step) limits(h harm, c Connection) (all []excuse.Limit) {

@@ -63,9 +63,6 @@ func (s Step) Promised(c Connection) Outcome {
 		return s.promisedInside(c)
 	case !s.ends(c) && (s.breaksNothing() || s.keepsEntry(c)):
 		return Alive
-	case s.forgets(c.Node) && !c.Service.Local:
-		// Herald has no part in this: the kernel picks it up with a random source port, which the pod may know of another one.
-		return Hangs
 	}
 	return Reset
 }

@@ -143,4 +143,26 @@ var recorded = map[uint64]History{
 			{Kind: PowerFailure, Nodes: []string{"n2"}, Ends: true},
 		},
 	},
+	// Known fault E: the last reports of the speakers go on to count.
+	900010: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, Services: []Service{
+			{Name: "local-entrynode", Local: true, TCPOnly: true, IPv4: true, Owner: "n3"},
+		}},
+		Start: State{Container: true, Pods: []string{"n2", "n3"}},
+		Events: []Event{
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n1", "n2", "n3"}},
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n1", "n2", "n3"}, Ends: true},
+		},
+	},
+	// Known fault F: n3 serves all clients, and the others take it for dead.
+	900011: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, BGP: true, Services: []Service{
+			{Name: "local-entrynode", Local: true, TCPOnly: true, IPv4: true},
+		}},
+		Start: State{Container: true, Pods: []string{"n3"}},
+		Events: []Event{
+			{Kind: Split, Nodes: []string{"n3"}, Settle: 10 * time.Second},
+			{Kind: Split, Nodes: []string{"n3"}, Ends: true},
+		},
+	},
 }

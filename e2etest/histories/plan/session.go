@@ -16,15 +16,14 @@ func (s Step) Keeps(session Session) bool {
 	if hitsNode || s.stopsPod(session.PodNode) || s.stopsNode(session.PodNode) {
 		return false
 	}
-	// A hash chooses anew when the set of nodes changes. With policy Local, these are the nodes with pods.
-	hashed := s.cluster.BGP || session.Service.AllNodes && s.Before.Container
-	switch {
-	case hashed && slices.ContainsFunc(s.cluster.Nodes, s.Before.runsWithFault): // it can leave the set at any time
-		return false
-	case s.is(Cordon, OldPodsEnd):
-		return true
-	case s.Kind == MovePod:
-		return !hashed || !session.Service.Local
-	}
-	return !hashed && (s.is(Drain, RollingUpdate) || s.stops())
+	return s.is(Cordon, OldPodsEnd, MovePod, Drain, RollingUpdate) || s.stops()
+}
+
+// Rehashes reports whether a hash chooses the nodes for the sessions of a Service, and the set of these nodes can change in the
+// step. With policy Local, they are the nodes with pods.
+func (s Step) Rehashes(svc Service) bool {
+	hashed := s.cluster.BGP || svc.AllNodes && s.Before.Container
+	keepsNodes := s.is(Cordon, OldPodsEnd) || s.Kind == MovePod && !svc.Local
+	oneCanLeave := slices.ContainsFunc(s.cluster.Nodes, s.Before.runsWithFault)
+	return hashed && (!keepsNodes || oneCanLeave)
 }

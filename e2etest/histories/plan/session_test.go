@@ -19,7 +19,7 @@ func TestOnlyAMoveThatSomebodyAskedForMayCostASession(t *testing.T) {
 	} {
 		for bgp, want := range map[bool]bool{false: tc.arp, true: tc.bgp} {
 			step := Step{Event: tc.event, cluster: Cluster{BGP: bgp}}
-			if got := step.Keeps(Session{Node: "n1", PodNode: "n2"}); got != want {
+			if got := step.Keeps(Session{Node: "n1", PodNode: "n2"}) && !step.Rehashes(Service{}); got != want {
 				t.Errorf("%s, BGP %v: it is kept: %v, want %v", tc.name, bgp, got, want)
 			}
 		}

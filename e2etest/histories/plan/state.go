@@ -92,20 +92,8 @@ func (s State) Sound(node string) bool {
 // Serves reports whether the Services have a pod on a sound node. All new connections must then work, or have an excuse.
 func (s State) Serves() bool { return slices.ContainsFunc(s.Pods, s.Sound) }
 
-// Reports reports whether heraldctl can know what clients see. That takes a speaker that runs. One side of a split
-// cannot reach the API server.
-func (s State) Reports(c Cluster) bool {
-	return s.running(Speaker, c.Nodes) > 0 && !s.Frozen(APIServer) && !s.Has(Split)
-}
-
-// Controls reports whether the conditions of Services follow the cluster. That takes a controller, and two speakers as witnesses
-// against the last reports of those that hang.
-func (s State) Controls(c Cluster) bool {
-	return s.running(Controller, controllerNodes) > 0 && s.running(Speaker, c.Nodes) > 1
-}
-
-// running returns on how many of some nodes a process runs and is connected.
-func (s State) running(p Process, nodes []string) (n int) {
+// Running returns on how many of some nodes a process runs and is connected.
+func (s State) Running(p Process, nodes []string) (n int) {
 	for _, node := range nodes {
 		frozen := slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Process == p && f.on(node) })
 		if !frozen && !s.disconnected(node) {
