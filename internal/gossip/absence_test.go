@@ -340,7 +340,8 @@ func always(time.Duration, ...netip.AddrPort) bool { return true }
 func TestAbsenceEndsWhenTheNodeDies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gone atomic.Bool
-		r := New(Config{Node: "n1", Answers: func(time.Duration, ...netip.AddrPort) bool { return !gone.Load() }}, log.NewNopLogger(), prometheus.NewRegistry())
+		answers := func(time.Duration, ...netip.AddrPort) bool { return !gone.Load() }
+		r := New(Config{Node: "n1", Answers: answers}, log.NewNopLogger(), prometheus.NewRegistry())
 		defer r.absences.endAll()
 		reportHealth(r, "n2", Health{Restarting: true, Interfaces: eth0})
 		memberLeaves(r, "n2")
