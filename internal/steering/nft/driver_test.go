@@ -148,7 +148,7 @@ ip link add br0 address %s type bridge
 ip link set eth0 master br0
 ip link set br0 up
 ip address add %s/24 dev br0
-ip address add %s/64 dev br0
+ip address add %s/64 dev br0 nodad
 sysctl -q --ignore net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0`, h.MAC, h.IPv4, h.IPv6)).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, out)

@@ -57,7 +57,7 @@ func (c *cluster) addPods() {
 				return err
 			}
 			for _, pod := range podsOf(n) {
-				if err := netlink.AddrAdd(lo, &netlink.Addr{IPNet: &net.IPNet{IP: pod.AsSlice(), Mask: net.CIDRMask(pod.BitLen(), pod.BitLen())}}); err != nil {
+				if err := netlink.AddrAdd(lo, nettest.Address(c, netip.PrefixFrom(pod, pod.BitLen()).String())); err != nil {
 					return err
 				}
 			}
