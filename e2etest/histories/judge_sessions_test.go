@@ -55,7 +55,7 @@ func (cs *clients) beginSessions(step plan.Step) (all []*session) {
 	}
 	asking.Wait()
 	return slices.DeleteFunc(all, func(s *session) bool {
-		seen := plan.Session{Service: s.service, Node: cs.servingNode(s.service, s.first), PodNode: s.first.Node}
+		seen := plan.Session{Node: cs.servingNode(s.service, s.first), PodNode: s.first.Node}
 		return s.first.Pod == "" || cs.oldPods[s.first.Pod] != nil || !step.Keeps(seen)
 	})
 }

@@ -4,7 +4,6 @@ import "slices"
 
 // Session is a UDP flow, or the affinity of a client. Only its node knows it, and no other node passes its packets on.
 type Session struct {
-	Service Service
 	// Node is the node whose kube-proxy chose the pod. PodNode is the node of the pod.
 	Node, PodNode string
 }
