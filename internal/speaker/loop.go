@@ -102,12 +102,20 @@ func sooner(x, y time.Time) time.Time {
 
 // read updates the state of the cluster, and passes on to those who decide what changed.
 //
-// The order matters. The state of the cluster comes first, because everything depends on it. Claims are read after ring.Ready, because a ring that
-// is ready has merged those of its peers. This node publishes its health before it reads the members, which include itself.
+// The order matters:
+//   - The state of the cluster comes first, because everything depends on it.
+//   - The ring is read after the clock. Otherwise, the wait for a peer could end although its report has arrived.
+//   - Claims are read after ring.Ready, because a ring that is ready has merged those of its peers.
+//   - This node publishes its health before it reads the members, which include itself.
 func (l *Loop) read() *changes {
 	c := l.readCluster()
-	notReady := l.ring.Ready()
 	c.now = time.Now()
+	select {
+	case <-l.ring.Changed(): // while a part was waiting for its driver
+		l.ringUnread = true
+	default:
+	}
+	notReady := l.ring.Ready()
 	l.owner.SetClaims(l.ring.TakeClaims(), c.now)
 	l.updateHold(c.now, l.started || notReady == nil, l.proven(c.now))
 	if notReady == nil {

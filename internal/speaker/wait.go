@@ -15,11 +15,12 @@ type wakeups struct {
 	woken []func() // by case; nil if there is nothing to call
 }
 
-// The first cases of wakeups. All later ones start a step.
+// The first cases of wakeups. Those from caseNews on start a step.
 const (
 	caseDone = iota
 	caseDue
 	casePulse
+	caseNews
 )
 
 func (w *wakeups) add(changed <-chan struct{}, woken func()) {
@@ -35,6 +36,16 @@ func (w *wakeups) receive(ctx context.Context) int {
 		woken()
 	}
 	return chosen
+}
+
+// receivePending receives from each channel with news that has a value, and calls its function. A select picks only one
+// of the ready channels, but a step must know all that has happened.
+func (w *wakeups) receivePending() {
+	for i := caseNews; i < len(w.cases); i++ {
+		if _, pending := w.cases[i].Chan.TryRecv(); pending && w.woken[i] != nil {
+			w.woken[i]()
+		}
+	}
 }
 
 // newWakeups returns the channels of the loop and of its parts. The drivers must have been attached.
@@ -82,6 +93,7 @@ func (l *Loop) wait(ctx context.Context, at time.Time) bool {
 			l.ring.Recheck()
 		}
 		if changed {
+			l.wakeups.receivePending()
 			return true
 		}
 	}
