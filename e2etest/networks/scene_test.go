@@ -195,7 +195,21 @@ func (s *scene) run(node, name, program string, args ...string) *process {
 	}
 	p := &process{cmd.Process, ended}
 	s.Cleanup(func() { p.end(syscall.SIGKILL) })
+	if err := p.inheritPriority(); err != nil {
+		s.Logf("%s on %s keeps the default priority: %v", name, node, err)
+	}
 	return p
+}
+
+// inheritPriority gives the session of a process the priority of this test's session, which .ci/test raises.
+// With a lower one, a speaker on a busy machine can wait for a core for longer than its peers wait for its reports.
+func (p *process) inheritPriority() error {
+	own, err := os.ReadFile("/proc/self/autogroup") // such as "/autogroup-7 nice -10"
+	if err != nil {
+		return err
+	}
+	_, nice, _ := strings.Cut(string(own), " nice ")
+	return os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", p.Pid), []byte(nice), 0)
 }
 
 // end sends a signal that ends the process, and waits for its end.
