@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"net/netip"
 	"net/url"
 	"strings"
@@ -44,30 +46,16 @@ func serveWebPage(t *testing.T, flags ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// heraldctl listens only on the loopback address of its own network namespace, so connections are forwarded there.
-	l, err := net.Listen("tcp", at.Host)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer conn.Close()
-				server, err := cluster.Dialer(lab.CP)(t.Context(), "tcp", at.Host)
-				if err != nil {
-					return
-				}
-				defer server.Close()
-				go func() { _, _ = io.Copy(server, conn); server.Close() }()
-				_, _ = io.Copy(conn, server)
-			}()
-		}
-	}()
+	// heraldctl listens only on the loopback address of its own network namespace, so requests are forwarded there.
+	// The proxy has its own port, because that of heraldctl may be in use on this machine.
+	target := &url.URL{Scheme: at.Scheme, Host: at.Host}
+	proxy := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(target) },
+		Transport: &http.Transport{DialContext: cluster.Dialer(lab.CP)},
+		ErrorLog:  log.New(t.Output(), "", 0),
+	})
+	t.Cleanup(proxy.Close)
+	at.Host = proxy.Listener.Addr().String()
 	return at.String()
 }
 

@@ -20,11 +20,11 @@ func TestAPIServerIsReachedWithoutKubeProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	closed.Close()
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	closed.Close() // only now, or the server could get the same port
 	kubetest.OnSocket(t).Serve(server)
 	c, err := kube.NewClient(&rest.Config{Host: "http://" + closed.Addr().String()}, "test")
 	if err != nil {
