@@ -209,7 +209,7 @@ func TestSessions(t *testing.T) {
 		{link: "frr", subnet: 52, configure: configureFRR, start: func(h *host, conf string) func(string) string { return newFRRWithKernel(h, conf).route }},
 	}
 	s := newSpeaker(t)
-	var peers []Peer
+	var working, failing []Peer
 	routes := map[netip.Prefix][]Route{}
 	prefixOf := func(row int, family string) string {
 		if family == "IPv6" {
@@ -217,13 +217,14 @@ func TestSessions(t *testing.T) {
 		}
 		return fmt.Sprintf("203.0.113.%d/32", row+1)
 	}
-	near, far := map[*rack]func(string) string{}, map[*rack]func(string) string{}
 	for _, r := range racks {
 		r.makeLinks(t)
-		near[r] = r.start(r.near, r.configure(r, overIPv4, overIPv6, overLinkLocal))
-		far[r] = r.start(r.far, r.configure(r, overAHop))
-		for i := range matrix {
-			peers = append(peers, r.peer(t, i))
+		for i, c := range matrix {
+			if c.fails == "" {
+				working = append(working, r.peer(t, i))
+			} else {
+				failing = append(failing, r.peer(t, i))
+			}
 		}
 	}
 	for i, c := range matrix {
@@ -231,7 +232,18 @@ func TestSessions(t *testing.T) {
 			routes[netip.MustParsePrefix(prefixOf(i, family))] = []Route{{Peers: []string{racks[0].name(i), racks[1].name(i)}}}
 		}
 	}
-	s.Set(peers, routes)
+	// FRR 8.4.4 may never serve a connection that it opens while it closes another one. So nothing is refused until
+	// the working sessions are up: the speaker knows its peers before they connect, and the failing ones come last.
+	s.Set(working, routes)
+	near, far := map[*rack]func(string) string{}, map[*rack]func(string) string{}
+	for _, r := range racks {
+		near[r] = r.start(r.near, r.configure(r, overIPv4, overIPv6, overLinkLocal))
+		far[r] = r.start(r.far, r.configure(r, overAHop))
+	}
+	for _, p := range working {
+		wait.For(t, p.Name+" is established", func() bool { return sessionOf(s, p.Name).State == Established })
+	}
+	s.Set(slices.Concat(working, failing), routes)
 	for _, r := range racks {
 		t.Run(r.link, func(t *testing.T) {
 			for i, c := range matrix {
