@@ -241,7 +241,7 @@ func TestSessions(t *testing.T) {
 		far[r] = r.start(r.far, r.configure(r, overAHop))
 	}
 	for _, p := range working {
-		wait.For(t, p.Name+" is established", func() bool { return sessionOf(s, p.Name).State == Established })
+		upSince(t, s, p.Name)
 	}
 	s.Set(slices.Concat(working, failing), routes)
 	for _, r := range racks {
