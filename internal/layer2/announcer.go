@@ -109,7 +109,7 @@ func (a *Announcer) Set(announced map[netip.Addr]Scope) {
 	for _, p := range a.ports {
 		a.applyScopes(p, fresh, gone)
 	}
-	if len(a.ports) > 0 { // an interface that comes back announces them without a probe
+	if len(a.ports) > 0 {
 		for _, addr := range fresh {
 			delete(a.unproven, addr)
 		}

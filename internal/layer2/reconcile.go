@@ -129,6 +129,7 @@ func (a *Announcer) updatePorts(links []netmon.Link, now time.Time) {
 	for _, l := range links {
 		if len(l.Subnets) > 0 || named(a.named, l.Name) {
 			wanted[l.Index] = l
+			a.doubtIfBack(l.Index)
 		}
 	}
 	for _, index := range slices.Collect(maps.Keys(a.ports)) {
@@ -170,6 +171,17 @@ func (a *Announcer) updatePorts(links []netmon.Link, now time.Time) {
 	a.watched.Store(&ports)
 	if placed {
 		clear(a.unproven)
+	}
+}
+
+// doubtIfBack makes an interface that was down probe for its addresses before it answers. Other nodes may have taken them,
+// and the caller may not know yet.
+func (a *Announcer) doubtIfBack(index int) {
+	if a.ports[index] != nil || !a.everUsed(index) {
+		return
+	}
+	for addr := range a.announced {
+		a.unproven[addr] = struct{}{}
 	}
 }
 
