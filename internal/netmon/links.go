@@ -19,6 +19,7 @@ type Link struct {
 	Subnets    []netip.Prefix
 	Deprecated []netip.Prefix
 	PortMACs   []network.MAC
+	Secondary  bool
 }
 
 // Inventory is the kernel's list of the node's interfaces.
@@ -62,8 +63,26 @@ func (m *Monitor) List() (Inventory, error) {
 		l.Deprecated = m.addresses.deprecated(i.Index, l.Subnets, m.advertised.isLost)
 		inv.Links = append(inv.Links, l)
 	}
+	for i, l := range inv.Links {
+		inv.Links[i].Secondary = m.isSecondary(l, inv.Links)
+	}
 	slices.SortFunc(inv.Links, func(x, y Link) int { return strings.Compare(x.Name, y.Name) })
 	return inv, nil
+}
+
+// isSecondary reports whether the routes prefer another one of the links for each subnet of a link. Only the main table
+// counts: in a VRF, the same subnet can be another network.
+func (m *Monitor) isSecondary(l Link, all []Link) bool {
+	for _, subnet := range l.Subnets {
+		isPreferred := func(o Link) bool {
+			return o.Index != l.Index && slices.Contains(o.Subnets, subnet) &&
+				slices.Contains(m.routes.of(l.Index, subnet.Addr().Is4()), subnet) && m.routes.preferredFor(subnet) == o.Index
+		}
+		if !slices.ContainsFunc(all, isPreferred) {
+			return false
+		}
+	}
+	return len(l.Subnets) > 0
 }
 
 // portMACs returns the MACs of the ports of the bond through which an interface sends, except its own. The interface

@@ -83,3 +83,22 @@ func TestAddressCacheMatchesTheKernelsList(t *testing.T) {
 	check(t, netlink.LinkDel(bridge))
 	wait.For(t, "the addresses are gone with their interface", same)
 }
+
+func TestRoutesDecideWhichInterfaceOfASubnetIsSecondary(t *testing.T) {
+	lan := nettest.NewHost(t)
+	lan.Connect(nettest.Wire{Name: "eth0", Here: []string{"192.0.2.11/24"}})
+	lan.Connect(nettest.Wire{Name: "wlan0", Here: []string{"192.0.2.21/24"}})
+	w := newWatcher(t)
+	w.start()
+	wait.For(t, "the first route is preferred", func() bool { return w.link("wlan0").Secondary && !w.link("eth0").Secondary })
+
+	cable := route(t, "eth0", "192.0.2.0/24", "")
+	cable.Scope = netlink.SCOPE_LINK
+	check(t, netlink.RouteDel(cable))
+	cable.Priority = 600
+	check(t, netlink.RouteAdd(cable))
+	wait.For(t, "the lower metric is preferred", func() bool { return w.link("eth0").Secondary && !w.link("wlan0").Secondary })
+
+	check(t, netlink.LinkSetDown(linkOf(t, "wlan0")))
+	wait.For(t, "the last interface is preferred", func() bool { return !w.link("eth0").Secondary })
+}

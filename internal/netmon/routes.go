@@ -1,10 +1,12 @@
 package netmon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,9 +24,10 @@ const routesRetryWait = 10 * time.Second
 type routes struct {
 	wanted chan struct{} // of was called
 
-	mu      sync.Mutex
-	onLink  map[int][]netip.Prefix // by the interface's index
-	learned map[subnet]bool        // the subnets whose routes are all from router advertisements; replaced, never changed
+	mu        sync.Mutex
+	onLink    map[int][]netip.Prefix // by the interface's index
+	preferred map[netip.Prefix]int   // the index of the interface with the best route to each subnet
+	learned   map[subnet]bool        // the subnets whose routes are all from router advertisements; replaced, never changed
 }
 
 func newRoutes() *routes { return &routes{wanted: make(chan struct{}, 1)} }
@@ -40,6 +43,13 @@ func (r *routes) of(index int, four bool) (out []netip.Prefix) {
 		}
 	}
 	return out
+}
+
+// preferredFor returns the index of the interface through which the kernel sends to an on-link subnet.
+func (r *routes) preferredFor(subnet netip.Prefix) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.preferred[subnet]
 }
 
 // fromRouters returns the subnets whose routes are all from router advertisements. The caller must not change the map.
@@ -116,18 +126,20 @@ func (r *routes) list() error {
 		return err
 	}
 	onLink, learned := map[int][]netip.Prefix{}, map[subnet]bool{}
-	for route := range all {
+	preferred := map[netip.Prefix]int{}
+	for _, route := range all {
+		preferred[route.Prefix] = cmp.Or(preferred[route.Prefix], route.index)
 		onLink[route.index] = append(onLink[route.index], route.Prefix)
 		learned[route.subnet] = true
 	}
-	for route := range all {
-		if fromRouter := byKernel[route] || route.protocol == unix.RTPROT_RA; !fromRouter || route.Addr().Is4() {
+	for _, route := range all {
+		if fromRouter := slices.Contains(byKernel, route) || route.protocol == unix.RTPROT_RA; !fromRouter || route.Addr().Is4() {
 			delete(learned, route.subnet)
 		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.onLink, r.learned = onLink, learned
+	r.onLink, r.learned, r.preferred = onLink, learned, preferred
 	return nil
 }
 
@@ -138,13 +150,13 @@ type onLinkRoute struct {
 	metric   int
 }
 
-// listOnLink returns the set of on-link routes of a family. flags are those of the request.
-func listOnLink(family, flags int) (found map[onLinkRoute]bool, err error) {
+// listOnLink returns the on-link routes of a family, of each subnet the best first. flags are those of the request.
+func listOnLink(family, flags int) (found []onLinkRoute, err error) {
 	for range 3 { // the list may be incomplete if the table changes at the same time
-		found = map[onLinkRoute]bool{}
+		found = nil
 		err = netlink.RouteListFilteredIter(family, &netlink.Route{Flags: flags}, 0, func(route netlink.Route) bool {
 			if p, ok := onLinkSubnet(route); ok {
-				found[onLinkRoute{subnet{route.LinkIndex, p}, route.Protocol, route.Priority}] = true
+				found = append(found, onLinkRoute{subnet{route.LinkIndex, p}, route.Protocol, route.Priority})
 			}
 			return true
 		})
