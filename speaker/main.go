@@ -293,19 +293,19 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 		loop.AnswerPings(pings)
 	}
 	if p.tryAddresses {
-		attempts := reach.NewProber(p.logger)
+		attempts := reach.NewProber(reach.Linux{}, p.logger)
 		p.running.Go(func() { attempts.Run(p.parts) })
 		loop.TryAddresses(attempts)
 	}
+	ending := sync.OnceValue(func() steering.Ending {
+		return p.cluster.Ending(p.parts, p.Namespace, p.pod, speaker.KubeletRuns)
+	})
+	context.AfterFunc(ctx, func() { ending() }) // while the speaker leaves
+	loop.EndsBy(ending)
 	if p.steeringSocket != "" {
 		client := agent.NewClient(p.steeringSocket, p.logger, p.reg)
 		p.running.Go(func() { client.Run(p.parts) })
 		loop.SteerBy(client)
-		ending := sync.OnceValue(func() steering.Ending {
-			return p.cluster.Ending(p.parts, p.Namespace, p.pod, speaker.KubeletRuns)
-		})
-		context.AfterFunc(ctx, func() { ending() }) // while the speaker leaves
-		loop.SteerUntil(func() bool { return ending() == steering.Removal })
 		p.closers = append(p.closers, func() {
 			told, cancel := context.WithTimeout(p.parts, 2*time.Second)
 			defer cancel()

@@ -7,6 +7,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/excuse"
 	"heraldlb.io/herald/e2etest/simulation/script"
+	"heraldlb.io/herald/internal/gossip"
 )
 
 // limit is a documented case in which some rules do not hold for an address.
@@ -19,15 +20,19 @@ type limit struct {
 // firstAnswer is the three seconds for which speakers wait for each other, and one more for a claim and its probes.
 const firstAnswer = 4 * time.Second
 
+// lateUplink excuses one announcement, so observe applies it.
+var lateUplink = &limit{Limit: excuse.Limit{Name: "an uplink returns after the last probe", Most: 100 * time.Millisecond, Page: "ownership.md",
+	Quote: "If an uplink returns within 0.1 s after the last ARP probe"}}
+
 // limits are all excuses of the simulation. Do not add one for a fault of Herald: keep its script with the line "fails".
 var limits = []*limit{
 	{
 		excuse.Limit{Name: "a speaker has lost the API server", Most: time.Minute, Page: "layer2.md",
 			Quote: "it misses changes of endpoints, labels and advertisements"},
-		[]Rule{Unanswered, Unserved, Deleted, Moved}, (*service).isMissed,
+		[]Rule{Unanswered, Unserved, Stale, Deleted, Moved}, (*service).isMissed,
 	},
 	{
-		excuse.Limit{Name: "speakers start", Most: firstAnswer, Page: "layer2-internals.md",
+		excuse.Limit{Name: "speakers start", Most: firstAnswer, Page: "ownership.md",
 			Quote: "After a start, speakers wait up to three seconds for each other"},
 		[]Rule{Unanswered, Unserved}, (*service).awaitsSpeakers,
 	},
@@ -42,8 +47,8 @@ var limits = []*limit{
 		[]Rule{Unanswered, Unserved, Stale, Deleted}, (*service).isDisturbed,
 	},
 	{
-		excuse.Limit{Name: "failover without a majority", Most: 500 * time.Millisecond, Page: "layer2-internals.md",
-			Quote: "the successor does not see the majority"},
+		excuse.Limit{Name: "failover without a majority", Most: 500 * time.Millisecond, Page: "ownership.md",
+			Quote: "and the heir has no majority"},
 		[]Rule{Unanswered, Unserved}, (*service).lacksMajority,
 	},
 	{
@@ -52,6 +57,27 @@ var limits = []*limit{
 		[]Rule{Unanswered, Unserved}, (*service).hasLostOwner,
 	},
 	{
+		excuse.Limit{Name: "an uplink fails", Most: time.Second, Page: "layer2.md",
+			Quote: "their addresses move within two seconds"},
+		[]Rule{Unanswered}, (*service).isBehindUplink,
+	},
+	{
+		excuse.Limit{Name: "an heir has lost the API server", Most: 3 * time.Second, Page: "ownership.md",
+			Quote: "An heir that has lost the API server may not know that it is one"},
+		[]Rule{Unanswered, Unserved}, func(s *service) bool { return slices.ContainsFunc(s.w.nodes, s.isMissedBy) },
+	},
+	{
+		excuse.Limit{Name: "an heir returns", Most: time.Second, Page: "ownership.md",
+			Quote: "A node that has just returned needs up to a second longer"},
+		[]Rule{Unanswered, Unserved}, (*service).hasReturningHeir,
+	},
+	{
+		excuse.Limit{Name: "claims meet after a partition", Most: lookInterval, Page: "ownership.md",
+			Quote: "the address can move once more when the partition heals"},
+		[]Rule{Moved}, (*service).wasTakenInDoubt,
+	},
+	lateUplink,
+	{
 		excuse.Limit{Name: "hand-over", Most: time.Second, Page: "architecture.md",
 			Quote: "at most one announces an address, except for less than a second during a move"},
 		[]Rule{Double}, func(*service) bool { return true },
@@ -59,7 +85,17 @@ var limits = []*limit{
 	{
 		excuse.Limit{Name: "a split network heals", Most: aftermath - time.Second, Page: "architecture.md",
 			Quote: "**Partitions** heal within five seconds"},
-		[]Rule{Double}, (*service).wasSplit,
+		[]Rule{Double, Stale}, (*service).wasSplit,
+	},
+	{
+		excuse.Limit{Name: "containers are killed", Most: 3500 * time.Millisecond, Page: "layer2.md",
+			Quote: "its addresses move within five seconds"},
+		[]Rule{Unserved}, (*service).wasKilled,
+	},
+	{
+		excuse.Limit{Name: "containers are killed before a check", Most: gossip.DefaultRestartGrace, Page: "layer2.md",
+			Quote: "only a reachability check of a TCP port that passed before shows that"},
+		[]Rule{Unserved}, (*service).wasKilledUnchecked,
 	},
 }
 
@@ -85,12 +121,48 @@ func (s *service) check(rule Rule, violated bool) {
 	s.breaks(rule)
 }
 
-// isMissed reports whether the owner has an outdated Service, or each node that could take the address does.
+// isMissed reports whether a node that gets the clients has an outdated Service, or each node that could take the address does.
 func (s *service) isMissed() bool {
-	misses := func(n *node) bool {
-		return n.speaks() && n.lan.reachesCore() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.services[s], s.inAPI())
+	involved := slices.Concat(s.named, s.cached(), []*node{s.owner})
+	if s.needsStandIn() {
+		involved = s.w.nodes
 	}
-	return slices.ContainsFunc(s.named, misses) || s.owner != nil && misses(s.owner) || s.allCandidates(misses)
+	return slices.ContainsFunc(involved, s.isMissedBy) || s.allCandidates(s.isMissedBy)
+}
+
+func (s *service) isMissedBy(n *node) bool {
+	return n != nil && n.speaks() && n.lan.reachesCore() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.services[s], s.inAPI())
+}
+
+// isBehindUplink reports whether a node on a switch without an uplink has the address.
+func (s *service) isBehindUplink() bool {
+	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
+		return n.lan.island() != nil && (n == s.owner || s.needsStandIn() || time.Since(s.apart[n]) <= lookInterval)
+	})
+}
+
+func (s *service) wasKilled() bool {
+	return s.owner != nil && s.owner.has(script.Halt) && !s.owner.saidShutdown
+}
+
+func (s *service) wasKilledUnchecked() bool {
+	return s.wasKilled() && !slices.ContainsFunc(s.w.nodes, func(n *node) bool { return n.speaks() && n.process.reached[s] == s.owner })
+}
+
+// hasReturningHeir reports whether a node could take the address that clients could not reach a moment ago.
+func (s *service) hasReturningHeir() bool {
+	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && time.Since(n.offline) <= aftermath/2 })
+}
+
+// wasTakenInDoubt reports whether the former owner claimed the address in a partition that has just healed, and either had no
+// majority or could not know the earlier claims.
+func (s *service) wasTakenInDoubt() bool {
+	from := s.former.owner
+	return slices.ContainsFunc(s.w.nodes, func(o *node) bool {
+		gap := from.apartFrom[o]
+		hasHealed := from.internal.reaches(o.internal) && time.Since(gap.last) <= aftermath
+		return hasHealed && (s.former.since.After(gap.first) && s.former.isWeak || o != from && from.joined.After(gap.first))
+	})
 }
 
 // allCandidates reports whether some nodes could take the address, and something is true of each.
@@ -99,12 +171,20 @@ func (s *service) allCandidates(is func(*node) bool) bool {
 	return slices.ContainsFunc(s.w.nodes, s.couldGoTo) && !slices.ContainsFunc(s.w.nodes, isOther)
 }
 
-// awaitsSpeakers reports whether all speakers that could take the address have just started, and found it unserved.
+// awaitsSpeakers reports whether all speakers that could take the address found it unserved, and one has just started.
 func (s *service) awaitsSpeakers() bool {
-	return s.allCandidates(func(n *node) bool {
-		return s.served <= n.process.started && s.w.now()-n.process.started <= firstAnswer
-	})
+	foundItUnserved := func(n *node) bool { return s.served <= n.process.started || s.ownerHasLeft() }
+	hasJustStarted := func(n *node) bool { return s.couldGoTo(n) && s.w.now()-n.process.started <= firstAnswer }
+	return s.allCandidates(foundItUnserved) && slices.ContainsFunc(s.w.nodes, hasJustStarted)
 }
+
+// ownerHasLeft reports whether the owner's speaker has stopped on a node that gets no stand-in.
+func (s *service) ownerHasLeft() bool {
+	return s.owner != nil && !s.owner.speaks() && s.owner.has(script.Cordon, script.Drain)
+}
+
+// needsStandIn reports whether other nodes may answer for the owner.
+func (s *service) needsStandIn() bool { return s.owner != nil && !s.owner.takesPart() }
 
 // wasSplit reports whether one of the nodes that answer has just been on another side of the clients' network.
 func (s *service) wasSplit() bool {
@@ -119,7 +199,7 @@ func (s *service) lacksMajority() bool {
 func (n *node) seesMajority() bool {
 	seen := 0
 	for _, o := range n.w.nodes {
-		if o == n || n.internal.reaches(o.internal) && !o.isAbandoned() {
+		if o == n || n.internal.reaches(o.internal) && !o.abandoned {
 			seen++
 		}
 	}
@@ -127,7 +207,15 @@ func (n *node) seesMajority() bool {
 }
 
 func (s *service) hasLostOwner() bool {
-	return s.owner != nil && s.owner.lan.reachesCore() && !s.owner.hasMajority()
+	if s.owner == nil {
+		return false
+	}
+	// An heir that had lost the owner before the fault asks for the address only once per second.
+	hadLostIt := func(n *node) bool {
+		gap := n.apartFrom[s.owner]
+		return time.Since(gap.last) <= lookInterval && time.Since(gap.first) > s.w.now()-s.served
+	}
+	return time.Since(s.owner.strayed) <= aftermath/2 || s.allCandidates(hadLostIt)
 }
 
 // planned are the actions that must interrupt no address, not even for a moment.
@@ -157,5 +245,6 @@ func (w *world) count(used map[*limit]time.Duration) {
 }
 
 func (s *service) isDisturbed() bool {
-	return time.Since(s.disturbed) < aftermath || s.owner != nil && s.owner.isAbandoned()
+	foundNoHeir := s.ownerHasLeft() && s.allCandidates(func(n *node) bool { return n.has(script.Drain) })
+	return time.Since(s.disturbed) < aftermath || foundNoHeir || s.owner != nil && s.owner.abandoned
 }

@@ -33,23 +33,32 @@ type record struct {
 	named  []*node // by the answers that could reach the clients in the last look
 	traced string  // the same, as last written to the trace
 
-	owner *node     // the last one that was named alone, or nil
-	seen  time.Time // when that was
-	isNew bool      // no node was named since the Service was created
+	tenure           // of the last node that was named alone
+	former tenure    // the one before
+	seen   time.Time // when that node was last named
+	isNew  bool      // no node was named since the Service was created
 
-	apart  map[*node]time.Time // when a node was last named by an answer that could not reach the clients
-	leaves map[*node]time.Time // when the address last had a cause to leave a node
-	draws  map[*node]time.Time // and to go to one
+	apart     map[*node]time.Time // when a node was last named by an answer that could not reach the clients
+	announced map[*node]time.Time // when an announcement last named it
+	leaves    map[*node]time.Time // when the address last had a cause to leave a node
+	draws     map[*node]time.Time // and to go to one
 
 	served    time.Duration                     // when an answer last named a node that serves
 	disturbed time.Time                         // see noteChange
 	excused   map[Rule]map[*limit]time.Duration // for the rules that are violated now
 }
 
+// tenure is the time for which a node has an address.
+type tenure struct {
+	owner  *node // or nil
+	since  time.Time
+	isWeak bool // it could not rely on a majority then
+}
+
 func newRecord() record {
 	return record{
 		apart: map[*node]time.Time{}, leaves: map[*node]time.Time{}, draws: map[*node]time.Time{},
-		excused: map[Rule]map[*limit]time.Duration{}, isNew: true,
+		announced: map[*node]time.Time{}, excused: map[Rule]map[*limit]time.Duration{}, isNew: true,
 	}
 }
 
@@ -75,22 +84,27 @@ func (w *world) observe(from *port, frame []byte) {
 	}
 	s, named := w.services[at], w.nodeWith(network.MAC(packet.SenderHardwareAddr))
 	answersJudge, isHeard := network.MAC(frame) == from.mac, from.reaches(w.client)
+	if network.MAC(frame) == broadcast && isHeard {
+		s.announced[named] = time.Now()
+	}
 	switch {
 	case answersJudge && !isHeard:
 		s.apart[named] = time.Now()
 	case answersJudge && !slices.Contains(s.named, named):
 		s.named = append(s.named, named)
-	case !answersJudge && isHeard && s.name == w.script.Stranger:
-		s.breaks(Foreign)
+	case w.nodeWith(network.MAC(frame)) == nil && isHeard && s.name == w.script.Stranger:
+		if network.MAC(frame) == broadcast && time.Since(from.node.offline) <= lateUplink.Most+lookInterval {
+			w.tally.Add(lateUplink.Limit, lateUplink.Most)
+		} else {
+			s.breaks(Foreign)
+		}
 	}
 }
 
 // judge checks the answers to ask, and reports whether the history is over.
 func (w *world) judge() (over bool) {
 	for _, n := range w.nodes {
-		if n.speaks() {
-			n.attended = w.now()
-		}
+		n.updatePast()
 	}
 	settled := w.now() >= w.script.End()+calm
 	for _, s := range w.services {

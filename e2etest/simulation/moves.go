@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/simulation/script"
-	"heraldlb.io/herald/internal/gossip"
 )
 
 // aftermath is how long a move can follow a cause that has passed. The sides of a partition take that long to find each other.
@@ -29,24 +28,33 @@ func (s *service) movesWithoutCause() bool {
 	}
 	from, to, since := s.owner, s.named[0], s.seen.Add(-aftermath)
 	wasNew := s.isNew
-	s.owner, s.seen, s.isNew = to, time.Now(), false
+	s.seen, s.isNew = time.Now(), false
+	if wasNew || from != to {
+		s.former, s.tenure = s.tenure, tenure{to, s.seen, !to.seesMajority() || time.Since(to.apartFrom[to].last) <= aftermath}
+	}
 	if wasNew || from == to {
 		return false
 	}
 	s.w.result.Moves++
 	wasOwnerToo := s.apart[to].After(since) // on its side of a partition
-	return s.leaves[from].Before(since) && s.draws[to].Before(since) && !wasOwnerToo
+	lostItBetweenLooks := func(n *node) bool {
+		return n != to && !s.announced[n].Before(since.Add(aftermath)) && s.leaves[n].After(since)
+	}
+	return s.leaves[from].Before(since) && s.draws[to].Before(since) && !wasOwnerToo && !slices.ContainsFunc(s.w.nodes, lostItBetweenLooks)
 }
 
 // mayLeave reports whether a node is a worse owner than others can be. A fault that all nodes have makes none of them worse.
 func (s *service) mayLeave(n *node) bool {
 	isConnectedBetter := func(o *node) bool {
-		return o.lan.reachesCore() && !n.lan.reachesCore() || o.companions > n.companions
+		isGreaterHalf := o == s.w.nodes[0] && 2*(o.companions+1) == len(s.w.nodes) && o != n && !o.internal.reaches(n.internal)
+		return o.lan.reachesCore() && !n.lan.reachesCore() || o.companions > n.companions || isGreaterHalf && o.lan.works()
 	}
+	// A node that gossip has lost asks for that long. Other rules judge the gap.
+	lacksStandIn := n == s.owner && s.needsStandIn() && time.Since(s.seen) >= 400*time.Millisecond
 	followsPods := s.local || s.w.script.Option != script.NoSteering
 	return slices.ContainsFunc(s.w.nodes, isConnectedBetter) ||
 		n.has(script.PowerOff, script.Pause, script.Halt, script.Cordon, script.Drain) ||
-		n.isAbandoned() ||
+		n.abandoned || lacksStandIn ||
 		followsPods && !s.hasPodOn(n)
 }
 
@@ -56,13 +64,6 @@ func (s *service) mayGoTo(n *node) bool {
 	return move != nil && move.Service == s.name ||
 		s.w.script.Option == script.Rebalance && n.has(script.Prefer) ||
 		s.wouldBalance(n)
-}
-
-// isAbandoned reports whether a node's speaker is away, and no other one can stand in for it, or may do so any longer.
-func (n *node) isAbandoned() bool {
-	canStandIn := func(o *node) bool { return o.speaks() && o.internal.reaches(n.internal) && o.lan.reachesCore() }
-	graceIsOver := n.w.now()-n.attended >= gossip.DefaultRestartGrace
-	return !n.speaks() && (graceIsOver || !slices.ContainsFunc(n.w.nodes, canStandIn))
 }
 
 // wouldBalance reports whether the owner has several addresses, and could give this one to a node with fewer.

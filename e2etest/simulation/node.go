@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing/fstest"
@@ -17,7 +18,9 @@ import (
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/layer2"
+	"heraldlb.io/herald/internal/reach"
 	"heraldlb.io/herald/internal/speaker"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // node is a machine of the cluster.
@@ -30,12 +33,14 @@ type node struct {
 	process  *process     // nil while no speaker runs
 	reported []netip.Addr // what the API server has as its addresses since it booted
 
-	companions int           // how many other nodes it reaches on the cluster's network
-	attended   time.Duration // when its speaker last ran
+	companions   int  // how many other nodes it reaches on the cluster's network
+	saidShutdown bool // its last speaker could tell all others that it shuts down
+
+	past
 }
 
 func (w *world) addNode(name string, host byte) {
-	n := &node{w: w, name: name}
+	n := &node{w: w, name: name, past: past{apartFrom: map[*node]period{}}}
 	for _, network := range w.script.NetworkNames() {
 		n.internal = w.addPort(name, network, addressOn(network, host))
 		n.internal.node = n
@@ -66,6 +71,9 @@ func (n *node) listens() bool { return n.process != nil && n.process.gossip != n
 
 // speaks reports whether the node's speaker runs, and is neither paused nor about to stop.
 func (n *node) speaks() bool { return n.process != nil && !n.process.paused && !n.process.stopping }
+
+// takesPart reports whether it has also finished its start.
+func (n *node) takesPart() bool { return n.speaks() && n.process.isReady() }
 
 // reconcile starts, stops, pauses and informs the speaker, as the steps in force demand.
 func (n *node) reconcile() {
@@ -119,14 +127,18 @@ type process struct {
 	unsent  []func() // see send
 
 	api          *apiClient
+	reached      map[*service]*node // through which its last good reachability check went
 	sockets      []*packetSocket
 	gossip       *gossipPort // nil while it is closed
 	linksChanged func()
+	isReady      func() bool // is its readiness probe
 }
 
 func (n *node) start() {
 	p := &process{node: n, started: n.w.now(), resumed: sync.NewCond(&n.w.mu), linksChanged: func() {}}
 	n.process, p.api = p, newAPIClient(p)
+	n.saidShutdown, p.isReady = false, func() bool { return false }
+	p.reached = map[*service]*node{}
 	p.alive, p.end = context.WithCancel(context.Background())
 	ctx, terminate := context.WithCancel(p.alive)
 	p.terminate = terminate
@@ -169,9 +181,26 @@ func (p *process) run(ctx context.Context, last kube.LastReport) {
 	if p.w.script.Option != script.NoSteering {
 		loop.SteerBy(newContainer())
 	}
+	prober := reach.NewProber(checker{p}, logger)
+	running.Go(func() { prober.Run(parts) })
+	loop.TryAddresses(prober)
+	loop.EndsBy(sync.OnceValue(p.ending))
 	loop.Resume(last)
 	loop.ReportTo(p.api, "simulation")
+	p.w.locked(func() { p.isReady = func() bool { return loop.Ready() == nil } })
 	loop.Run(ctx)
+}
+
+// ending is what speaker.Cluster.Ending finds out. It needs the API server. It takes the lock.
+func (p *process) ending() (why steering.Ending) {
+	time.Sleep(watchDelay())
+	p.w.locked(func() {
+		if p.has(script.Halt) && p.reachesAPI() {
+			missesIt := func(o *node) bool { return o != p.node && !(o.takesPart() && o.internal.reaches(p.internal)) }
+			why, p.saidShutdown = steering.Shutdown, p.alive.Err() == nil && !slices.ContainsFunc(p.w.nodes, missesIt)
+		}
+	})
+	return why
 }
 
 var healthySystem = speaker.System{

@@ -56,7 +56,7 @@ func check(t *testing.T, text string, tally *excuse.Tally) Result {
 	result := replay(t, s, tally, &trace)
 	switch {
 	case result.Broken == "" && s.Fails != "":
-		t.Errorf(`the script no longer breaks the rule %q: delete its line "fails", and move it out of faults/`, s.Fails)
+		t.Errorf(`the script no longer breaks the rule %q: delete its line "fails"`, s.Fails)
 	case string(result.Broken) != s.Fails:
 		t.Errorf("%s\n%v", result.Message, s)
 	case s.Fails != "":
@@ -71,7 +71,7 @@ func check(t *testing.T, text string, tally *excuse.Tally) Result {
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	tally := newTally(t)
-	files := append(must(filepath.Glob("testdata/*.txt")), must(filepath.Glob("testdata/faults/*.txt"))...)
+	files := must(filepath.Glob("testdata/*.txt"))
 	if len(files) == 0 {
 		t.Fatal("testdata has no scripts")
 	}
@@ -98,12 +98,6 @@ func TestOneEventAtATime(t *testing.T) {
 		}{{2, 1, "n1"}, {3, 1, "n1"}, {5, 2, "n1"}, {3, 1, "n2"}, {3, 2, "n2"}} {
 			if strings.HasSuffix(event, "mgmt") && c.networks == 1 {
 				continue
-			}
-			if event == "pause n1" && c.nodes == 2 {
-				continue // see testdata/faults/paused-node-takes-its-address-back.txt
-			}
-			if event == "block n1 lan" && c.networks == 1 && c.owner == "n2" {
-				continue // see testdata/faults/node-claims-while-it-is-cut-off.txt
 			}
 			next := c.owner
 			if movesAddresses {

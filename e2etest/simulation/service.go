@@ -73,9 +73,12 @@ func (s *service) deleted() bool {
 }
 
 // servedBy reports whether a client gets to a pod if it sends its packets to a node.
-func (s *service) servedBy(n *node) bool {
+func (s *service) servedBy(n *node) bool { return n.lan.reachesCore() && s.isForwardedBy(n) }
+
+// isForwardedBy reports whether the packets that arrive at a node get to a pod.
+func (s *service) isForwardedBy(n *node) bool {
 	isUsable := func(p pod) bool { return p.runs() && (p.node == n || !s.local && n.internal.reaches(p.node.internal)) }
-	return !s.deleted() && n.lan.reachesCore() && slices.ContainsFunc(s.pods, isUsable)
+	return !s.deleted() && slices.ContainsFunc(s.pods, isUsable)
 }
 
 // inAPI returns the Service with its endpoints. The pods of a halted node stay ready: its kubelet is gone, and its kernel answers.

@@ -10,6 +10,7 @@
 //	api.go        the API server
 //	service.go    a Service and its pods
 //	steering.go   the steering container
+//	reach.go      the edge of the checks for reachability
 //	judge.go      the rules
 //	moves.go      the causes for which an address may move
 //	excuses.go    the documented limits of these rules

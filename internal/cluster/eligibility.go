@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
@@ -15,11 +14,6 @@ import (
 )
 
 // This file computes which nodes are eligible to announce an address by ARP and NDP, as an [election.Candidate] for each. For BGP, see routers.go.
-
-// CommonFault is how long the service path of a node must be down, while that of another node is not, before addresses or routes move because of
-// it. Each node detects a fault of all nodes, and its end, within 1.9 s (see package kubeproxy: a request each second, with a timeout of 0.9 s).
-// Such a fault must not move any address.
-const CommonFault = 2500 * time.Millisecond
 
 // Electorate has the eligibility of all nodes for the addresses that share their L2Advertisements, family and subnets. It is computed once
 // for all of these addresses, as if each node had an endpoint; withEndpoints adds what differs by address.
@@ -41,7 +35,7 @@ type Fact struct {
 
 func (f *Fact) equal(o *Fact) bool {
 	return f.Candidate == o.Candidate && f.Scope.Equal(o.Scope) && slices.EqualFunc(f.On, o.On, func(x, y network.Interface) bool {
-		return x.Name == y.Name && x.MAC == y.MAC
+		return x.Name == y.Name && x.MAC == y.MAC && x.IPv4 == y.IPv4
 	})
 }
 
@@ -188,7 +182,7 @@ func (s *State) fact(name string, e *Electorate) *Fact {
 		}
 	}
 	f.Candidate.Reachable = len(f.On) > 0
-	f.Candidate.LinkSilent = len(f.On) > 0 && !slices.ContainsFunc(f.On, func(i network.Interface) bool { return !i.Silent })
+	f.Candidate.LinkSilent = len(f.On) > 0 && !slices.ContainsFunc(f.On, func(i network.Interface) bool { return !i.Link.Failed() })
 	return f
 }
 

@@ -33,15 +33,6 @@ type Moments struct {
 	slept    Moment // this speaker was suspended
 }
 
-// Absentee is a node that the ring has lost, as it was last.
-type Absentee struct {
-	network.Member
-	Lost    Moment
-	Answers netip.Addr // an address for which the node still answers on the link; the zero Addr if none is known
-	Parted  bool       // this node was cut off from the majority too, and did not see the other one since
-	Dead    bool       // the node does not answer for its own address on the link
-}
-
 // SetMembers sets the members of the gossip ring.
 func (s *State) SetMembers(members []network.Member) {
 	there := make(map[string]struct{}, len(members))
@@ -121,7 +112,7 @@ func (s *State) keepMembers(there map[string]struct{}) {
 		s.Lost.now = true
 		s.changes.Nodes[name] = struct{}{}
 		_, known := s.Nodes[name]
-		if _, before := s.Gone[name]; known && (!before || m.Offers()) { // a member that was just starting has no interfaces to remember
+		if _, before := s.Gone[name]; known && (!before || !isStarting(m)) { // a member that was just starting has no interfaces to remember
 			s.Gone[name] = &Absentee{Member: m, Lost: s.Lost}
 		}
 	}
@@ -129,40 +120,27 @@ func (s *State) keepMembers(there map[string]struct{}) {
 
 // silent reports whether a member hears no other host on one of its links.
 func silent(m network.Member) bool {
-	return slices.ContainsFunc(m.Health.Interfaces, func(i network.Interface) bool { return i.Silent })
+	return slices.ContainsFunc(m.Health.Interfaces, func(i network.Interface) bool { return i.Link.Failed() })
+}
+
+// LinkSettled returns from when on a failed link is the owner's own fault. When a switch is back, some ports forward before others.
+func (m *Moments) LinkSettled() time.Time { return m.Linked.At.Add(NewsTime) }
+
+// HasFailed reports whether the link of one of this node's interfaces has failed.
+func (s *State) HasFailed(ifname string) bool {
+	return slices.ContainsFunc(s.Links, func(i network.Interface) bool { return i.Name == ifname && i.Link.Failed() })
 }
 
 // Gained reports whether an interface, a protocol or a subnet was added, or others are heard again on a link that was silent.
 func Gained(before, now []network.Interface) bool {
 	return slices.ContainsFunc(now, func(n network.Interface) bool {
 		i := slices.IndexFunc(before, func(b network.Interface) bool { return b.Name == n.Name })
-		if i < 0 || n.ARP && !before[i].ARP || n.NDP && !before[i].NDP || !n.Silent && before[i].Silent {
+		if i < 0 || n.ARP && !before[i].ARP || n.NDP && !before[i].NDP || !n.Link.Failed() && before[i].Link.Failed() {
 			return true
 		}
 		return slices.ContainsFunc(n.Subnets, func(p netip.Prefix) bool { return !slices.Contains(before[i].Subnets, p) })
 	})
 }
-
-const (
-	// Pulse is how often a speaker checks the clock. If it is late by the same time again, it was suspended: it was stopped, its machine was
-	// paused, or there was no CPU time.
-	Pulse = 500 * time.Millisecond
-
-	// doubtTime is how long a speaker that was suspended considers itself part of a minority. Its information about the others is old: they
-	// may have taken over its addresses.
-	doubtTime = 5 * time.Second
-
-	// PartingTime is how long after the loss of a member this node does not yet rely on its majority against nodes that answer on the link.
-	// When the whole ring falls apart, its members lose each other one by one, and find each other again in the same way.
-	PartingTime = time.Second
-
-	// Gathering is how long an unclaimed address waits at most for members that have joined but not yet reported their
-	// interfaces. If all speakers start at once, the first one would otherwise take all addresses and keep them.
-	Gathering = 3 * time.Second
-
-	// Settling is how long such an address waits after a member has reported its interfaces, so that all nodes compute the same heirs.
-	Settling = 300 * time.Millisecond
-)
 
 // Doubt notes that this speaker was suspended.
 func (s *State) Doubt() { s.slept.now, s.Linked.now = true, true }
@@ -182,6 +160,11 @@ func (s *State) SeesMajority() bool { return s.view == viewMajority }
 // OnGreaterSide reports whether this node is on the greater side if the cluster is partitioned. Of two halves, one is.
 func (s *State) OnGreaterSide() bool { return s.view != viewMinority }
 
+// OnGreaterSideWithout reports whether that stays so if some members are lost.
+func (s *State) OnGreaterSideWithout(nodes []string) bool {
+	return s.OnGreaterSide() && (len(nodes) == 0 || s.countMembers(nodes) != viewMinority)
+}
+
 // SpeaksFor reports whether this node is to report what happened to a node: to itself, or to one that the ring has lost.
 func (s *State) SpeaksFor(node string) bool {
 	if _, there := s.Members[node]; there {
@@ -200,17 +183,14 @@ func (s *State) updateView(now time.Time) {
 			g.Lost.update(now)
 		}
 		before := s.sight
-		if s.sight = s.countMembers(); s.sight == viewMajority && before != viewMajority {
+		if s.sight = s.countMembers(nil); s.sight == viewMajority && before != viewMajority {
 			s.reunite(now)
 		}
-		s.starting, s.Held, s.RewrittenAt = false, map[netip.Addr]struct{}{}, ""
+		s.starting, s.RewrittenAt = false, ""
 		for _, m := range s.Members {
 			s.starting = s.starting || isStarting(m)
 			if m.Health.SawRewrite {
 				s.RewrittenAt = min(cmp.Or(s.RewrittenAt, m.Node), m.Node)
-			}
-			for _, addr := range m.Health.Held {
-				s.Held[addr] = struct{}{}
 			}
 		}
 	}
@@ -232,12 +212,12 @@ func (s *State) reunite(now time.Time) {
 		othersStart = othersStart || m.Node != s.Self && isStarting(m)
 	}
 	for _, g := range s.Gone {
-		g.Parted, g.Dead = true, g.Dead && othersStart
+		g.parted, g.Silent = true, g.Silent && othersStart
 	}
 }
 
 // countMembers returns how much of the cluster this node sees. Only nodes count on which a speaker runs or is to run.
-func (s *State) countMembers() view {
+func (s *State) countMembers(without []string) view {
 	all, seen, first, seesFirst := 0, 0, "", false
 	for name, n := range s.Nodes {
 		_, sees := s.Members[name]
@@ -245,7 +225,7 @@ func (s *State) countMembers() view {
 			continue
 		}
 		all++
-		if sees {
+		if sees = sees && !slices.Contains(without, name); sees {
 			seen++
 		}
 		if first == "" || name < first {
@@ -285,24 +265,4 @@ func (s *State) IsNode(mac network.MAC) bool {
 		}
 	}
 	return false
-}
-
-// MayServe reports whether a node that the ring has lost may still serve its connections. The ring uses one network, and connections can use
-// another one, so silence in the ring does not prove that it serves none. If the link can tell, probe asks for the node's own address
-// there, and else has the zero Addr. Only that node is asked, because all nodes do this at the same time.
-func (s *State) MayServe(g *Absentee) (may bool, probe network.Question) {
-	if g.Dead || !s.Members[s.Self].Health.Steers {
-		return false, probe
-	}
-	for _, own := range s.Links {
-		i := own.SameLink(g.Health.Interfaces)
-		if i == nil {
-			continue
-		}
-		if g.GossipsOn(*i) && s.Steady && !g.Parted {
-			continue // all paths to the node are silent
-		}
-		return true, network.Question{Addr: cmp.Or(i.IPv4, i.IPv6), Scope: network.Scope{BySubnet: true}, To: i.MAC}
-	}
-	return false, probe
 }

@@ -28,13 +28,12 @@ type State struct {
 	Gone    map[string]*Absentee      // nodes that the ring has lost
 	Links   []network.Interface       // of this node, by name; also those without carrier, because packets arrive as soon as it is back
 
-	Steady   bool                    // this node has seen the majority for PartingTime: a member that it loses now is lost to all
-	Reunited time.Time               // when this node last began to see the majority
-	Held     map[netip.Addr]struct{} // addresses that members leave to other hosts, see network.Health
-	sight    view                    // how much of the cluster this node sees in the ring
-	view     view                    // the same, or viewMinority for a while after this speaker was suspended
-	starting bool                    // a member has not reported its interfaces yet
-	attached map[string]bool         // the names that Links may contain; nil until SetAttached is called
+	Steady   bool            // this node has seen the majority for PartingTime: a member that it loses now is lost to all
+	Reunited time.Time       // when this node last began to see the majority
+	sight    view            // how much of the cluster this node sees in the ring
+	view     view            // the same, or viewMinority for a while after this speaker was suspended
+	starting bool            // a member has not reported its interfaces yet
+	attached map[string]bool // the names that Links may contain; nil until SetAttached is called
 	Moments
 
 	// RewrittenAt is the first member that has seen the network change packets between nodes, or empty.

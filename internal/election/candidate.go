@@ -26,7 +26,7 @@ type Candidate struct {
 	// Weight is the sum of the advertisements' weights for the node.
 	Weight int
 
-	// LinkSilent: the node no longer hears any host on the links on which it announces the address.
+	// LinkSilent: all links on which the node announces the address have failed (see network.LinkState).
 	LinkSilent bool
 	// ServicePathDown: kube-proxy, or what replaces it on the node, does not work.
 	ServicePathDown bool

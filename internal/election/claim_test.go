@@ -39,8 +39,8 @@ func TestBeats(t *testing.T) {
 }
 
 func TestEpochIsBounded(t *testing.T) {
-	absurd, last := Claim{vip, "n1", 1<<64 - 1}, Claim{vip, "n1", MaxEpoch}
-	if absurd.Beats(Claim{vip, "n2", 3}) {
+	absurd, last := Claim{Addr: vip, Node: "n1", Epoch: 1<<64 - 1}, Claim{Addr: vip, Node: "n1", Epoch: MaxEpoch}
+	if absurd.Beats(Claim{Addr: vip, Node: "n2", Epoch: 3}) {
 		t.Error("an absurd epoch counts")
 	}
 	if next := last.Next("n2", true); next.Epoch != MaxEpoch {
@@ -53,7 +53,12 @@ func TestClaimsConvergeInAnyOrder(t *testing.T) {
 	property.Check(t, 100, func(t *rapid.T) {
 		addr := genAddr().Draw(t, "addr")
 		claims := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Claim {
-			return Claim{addr, rapid.SampledFrom([]string{"n1", "n2", "n3"}).Draw(t, "node"), rapid.Uint64Range(1, 4).Draw(t, "epoch")}
+			return Claim{
+				Addr:    addr,
+				Node:    rapid.SampledFrom([]string{"n1", "n2", "n3"}).Draw(t, "node"),
+				Epoch:   rapid.Uint64Range(1, 4).Draw(t, "epoch"),
+				Checked: rapid.Bool().Draw(t, "checked"),
+			}
 		}), 1, 8).Draw(t, "claims")
 		merge := func(claims []Claim) Claim {
 			held := Claim{Addr: addr}

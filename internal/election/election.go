@@ -25,6 +25,9 @@ type Claim struct {
 	Addr  netip.Addr
 	Node  string
 	Epoch uint64
+	// Checked: this owner or an earlier one has probed for the address on a working link, and no other host had it. Within
+	// an epoch, it can only be set.
+	Checked bool
 }
 
 // Beats reports whether c replaces o, another claim for the same address: it has the higher epoch, or the same epoch and the higher
@@ -33,7 +36,10 @@ func (c Claim) Beats(o Claim) bool {
 	if c.Epoch != o.Epoch {
 		return c.Epoch > o.Epoch && c.Epoch <= MaxEpoch
 	}
-	return c.Node != o.Node && Prefer(c.Addr, c.Node, o.Node)
+	if c.Node == o.Node {
+		return c.Checked && !o.Checked
+	}
+	return Prefer(c.Addr, c.Node, o.Node)
 }
 
 // Weak reports whether the claimant saw no more than half of the cluster. It may have been cut off from an owner that never stopped. That
@@ -213,8 +219,8 @@ func Order(addr netip.Addr, candidates []Candidate) []string {
 }
 
 // StandIn returns the node that answers for addr with the MAC of its owner while that is away. ok is false if the owner is not away, or if
-// no other node can answer. The current stand-in stays while no node has a better standing; else it is the first in order. A node that
-// joins meanwhile may not know the current one. Then two nodes send the same answers, which does no harm.
+// no other node can answer. It is the first in order, but the current stand-in stays: it cannot know when another one has begun.
+// Two nodes then send the same answers, which does no harm.
 //
 // The traffic goes to the owner, so a stand-in only needs an interface on the link. Nodes that could own the address come first, because
 // speakers of earlier versions know no others, and all speakers must agree.
@@ -236,7 +242,7 @@ func StandIn(addr netip.Addr, candidates []Candidate, owner, current string) (no
 	switch {
 	case len(order) == 0:
 		return "", false
-	case slices.Contains(Judge(present, "", false).Heirs, current):
+	case slices.Contains(order, current):
 		return current, true
 	}
 	return order[0], true

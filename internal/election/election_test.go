@@ -202,13 +202,13 @@ func TestStandInStays(t *testing.T) {
 	owner := with("a", away)
 	excluded := func(c *Candidate) { c.Excluded = true }
 	for _, current := range []string{"b", "c"} { // whatever the ranks are
-		for _, others := range [][]Candidate{{fit("b"), fit("c")}, {with("b", excluded), with("c", excluded)}} {
+		for _, others := range [][]Candidate{{with("b", draining), fit("c")}, {with("b", excluded), with("c", excluded)}} {
 			if got, _ := StandIn(vip, append(others, owner), "a", current); got != current {
 				t.Errorf("%s stood in, and now %s does", current, got)
 			}
 		}
 	}
-	for name, b := range map[string]Candidate{"it drains": with("b", draining), "it is gone": {Node: "b"}, "it is away too": with("b", away)} {
+	for name, b := range map[string]Candidate{"it is gone": {Node: "b"}, "it is away too": with("b", away)} {
 		if got, _ := StandIn(vip, []Candidate{owner, b, fit("c")}, "a", "b"); got != "c" {
 			t.Errorf("%s, and %s stands in", name, got)
 		}

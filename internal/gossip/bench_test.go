@@ -120,7 +120,7 @@ func BenchmarkHealth(b *testing.B) {
 			var took []time.Duration
 			for b.Loop() {
 				h.Interfaces = slices.Clone(h.Interfaces)
-				h.Interfaces[39].Silent = !h.Interfaces[39].Silent
+				h.Interfaces[39].Secondary = !h.Interfaces[39].Secondary
 				start := time.Now()
 				ms[0].SetHealth(h)
 				for _, m := range ms {

@@ -20,7 +20,7 @@ import (
 var vip = netip.MustParseAddr("192.0.2.79")
 
 func claimOf(addr netip.Addr, node string, epoch uint64) Claim {
-	return Claim{Addr: addr, Node: node, Epoch: epoch}
+	return Claim{Addr: addr, Node: node, Epoch: epoch, Checked: true}
 }
 
 func held(t *registers) string {
@@ -81,9 +81,10 @@ func TestOrderOfClaimsDoesNotMatter(t *testing.T) {
 		var claims []Claim
 		for range 60 {
 			claims = append(claims, Claim{
-				Addr:  netip.AddrFrom4([4]byte{192, 0, 2, byte(rng.IntN(5))}),
-				Node:  fmt.Sprintf("n%d", rng.IntN(4)),
-				Epoch: 1 + rng.Uint64N(4),
+				Checked: rng.IntN(2) == 0,
+				Addr:    netip.AddrFrom4([4]byte{192, 0, 2, byte(rng.IntN(5))}),
+				Node:    fmt.Sprintf("n%d", rng.IntN(4)),
+				Epoch:   1 + rng.Uint64N(4),
 			})
 		}
 		var first string

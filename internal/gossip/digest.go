@@ -25,6 +25,7 @@ func hashMember(node string, content []byte) uint64 {
 	return h.Sum64()
 }
 
+// hashClaim leaves out Checked, so that members of earlier builds have the same digest.
 func hashClaim(c Claim) uint64 {
 	h := fnv.New64a()
 	a := c.Addr.As16()

@@ -89,9 +89,12 @@ const (
 )
 
 const (
-	flagARP    = 1 << 0
-	flagNDP    = 1 << 1
-	flagSilent = 1 << 2
+	flagARP       = 1 << 0
+	flagNDP       = 1 << 1
+	flagSilent    = 1 << 2 // for earlier builds, which ignore the rest of the byte
+	flagSecondary = 1 << 3
+
+	linkShift = 4 // the upper bits are the network.LinkState
 )
 
 // encode encodes m in at most limit bytes; limit must be greater than maxVersion. Interfaces and held addresses that do
@@ -227,7 +230,8 @@ func flag(set bool, bit byte) byte {
 }
 
 func appendInterface(b []byte, i Interface) []byte {
-	b = append(b, flag(i.ARP, flagARP)|flag(i.NDP, flagNDP)|flag(i.Silent, flagSilent))
+	link := byte(i.Link)<<linkShift | flag(i.Link == network.LinkSilent, flagSilent)
+	b = append(b, flag(i.ARP, flagARP)|flag(i.NDP, flagNDP)|flag(i.Secondary, flagSecondary)|link)
 	b = append(b, i.MAC[:]...)
 	b = append(b, byte(len(i.Name)))
 	b = append(b, i.Name...)
@@ -262,7 +266,11 @@ func decode(b []byte) (meta, error) {
 	m.excerpt, m.Unheard, m.Steers = flags&flagExcerpt != 0, flags&flagUnheard != 0, flags&flagSteers != 0
 	for range n {
 		flags := r.byte()
-		i := Interface{ARP: flags&flagARP != 0, NDP: flags&flagNDP != 0, Silent: flags&flagSilent != 0, MAC: r.mac(), Name: string(r.bytes(int(r.byte())))}
+		i := Interface{ARP: flags&flagARP != 0, NDP: flags&flagNDP != 0, MAC: r.mac(), Name: string(r.bytes(int(r.byte())))}
+		i.Link, i.Secondary = network.LinkState(flags>>linkShift), flags&flagSecondary != 0
+		if flags&flagSilent != 0 {
+			i.Link = network.LinkSilent
+		}
 		for range r.byte() {
 			p, ok := r.prefix()
 			if !ok {

@@ -41,7 +41,8 @@ func TestHealthEncoding(t *testing.T) {
 				netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("198.51.100.128/25"),
 				netip.MustParsePrefix("2001:db8::/64"), netip.MustParsePrefix("::/0"), netip.MustParsePrefix("2001:db8::4/126"),
 			}, IPv4: netip.MustParseAddr("192.0.2.11"), IPv6: netip.MustParseAddr("2001:db8::11"), PortMACs: []network.MAC{{2, 0, 0, 0, 2, 0x11}, {2, 0, 0, 0, 3, 0x11}}},
-			{Name: "a-name-of-15-chr", NDP: true, Silent: true},
+			{Name: "a-name-of-15-chr", NDP: true, Link: network.LinkSilent},
+			{Name: "wlan0", ARP: true, Link: network.LinkIsland, Secondary: true},
 		}},
 		{Held: []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.200"), netip.MustParseAddr("198.51.100.1"),
 			netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("2001:db8::1:1")}},
@@ -170,7 +171,8 @@ func TestHealthEqual(t *testing.T) {
 		"ARP":           func(_ *Health, i *Interface) { i.ARP = false },
 		"NDP":           func(_ *Health, i *Interface) { i.NDP = true },
 		"subnets":       func(_ *Health, i *Interface) { i.Subnets = nil },
-		"silent":        func(_ *Health, i *Interface) { i.Silent = true },
+		"secondary":     func(_ *Health, i *Interface) { i.Secondary = true },
+		"silent":        func(_ *Health, i *Interface) { i.Link = network.LinkSilent },
 		"held":          func(h *Health, _ *Interface) { h.Held = []netip.Addr{netip.MustParseAddr("192.0.2.1")} },
 	} {
 		if same.Equal(h(change)) {

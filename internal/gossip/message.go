@@ -42,8 +42,9 @@ const (
 )
 
 const (
-	flagNode = 1 << 0
-	flagIPv6 = 1 << 1
+	flagNode    = 1 << 0
+	flagIPv6    = 1 << 1
+	flagChecked = 1 << 2 // earlier builds ignore it, and pass the claim on without it
 )
 
 const (
@@ -108,7 +109,7 @@ type claimWriter struct {
 // append adds a claim, and reports whether it fits into limit bytes.
 func (w *claimWriter) append(c Claim, limit int) bool {
 	b := w.b
-	var flags byte
+	flags := flag(c.Checked, flagChecked)
 	if !c.Addr.Is4() {
 		flags |= flagIPv6
 	}
@@ -144,7 +145,7 @@ func readClaims(b []byte, f func(Claim)) error {
 		if flags&flagNode != 0 {
 			node = string(r.bytes(int(r.byte())))
 		}
-		c := Claim{Node: node}
+		c := Claim{Node: node, Checked: flags&flagChecked != 0}
 		if flags&flagIPv6 != 0 {
 			c.Addr, _ = netip.AddrFromSlice(r.bytes(16))
 		} else {

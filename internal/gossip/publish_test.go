@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/e2etest/long"
+	"heraldlb.io/herald/internal/network"
 )
 
 // mesh delivers the messages of some rings in the order that a test chooses.
@@ -91,7 +92,7 @@ func randomHealth(rng *rand.Rand) Health {
 	h := Health{Draining: rng.IntN(4) == 0, ServicePathDown: rng.IntN(4) == 0}
 	for i := range rng.IntN([]int{3, 30, 100, 300}[rng.IntN(4)]) {
 		v := vlan(i)
-		v.Silent = rng.IntN(4) == 0
+		v.Link = network.LinkState(rng.IntN(int(network.LinkSilent) + 1))
 		h.Interfaces = append(h.Interfaces, v)
 	}
 	for i := range rng.IntN([]int{1, 10, 10000}[rng.IntN(3)]) {
@@ -164,7 +165,7 @@ func TestHealthArrivesByTheFasterPath(t *testing.T) {
 	}
 	few := Health{Interfaces: many.Interfaces[:2]}
 	silent := Health{Interfaces: slices.Clone(many.Interfaces)}
-	silent.Interfaces[39].Silent = true
+	silent.Interfaces[39].Link = network.LinkSilent
 
 	all.publish(a, few)
 	all.deliver(1)

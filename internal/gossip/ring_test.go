@@ -475,7 +475,7 @@ func TestHealthWithManyInterfacesReachesAllMembers(t *testing.T) {
 		}
 		alike("it reports them", h)
 		h.Interfaces = slices.Clone(h.Interfaces)
-		h.Interfaces[99].Silent = true
+		h.Interfaces[99].Link = network.LinkSilent
 		alike("the last one is silent", h)
 		h.Interfaces = h.Interfaces[:99]
 		alike("the last one is removed", h)

@@ -20,6 +20,7 @@ import (
 
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/netmon"
+	"heraldlb.io/herald/internal/network"
 )
 
 // Announcer announces addresses on the node's interfaces. Its methods are safe for concurrent use, before Run and after
@@ -37,14 +38,15 @@ type Announcer struct {
 
 	mu            sync.Mutex
 	announced     map[netip.Addr]Scope    // as last set
-	unproven      map[netip.Addr]struct{} // of these, to be probed for on the next interface that gets them
+	unchecked     map[netip.Addr]struct{} // of these, those that are not known to be free
 	named         []string
-	quiesced      bool
 	ports         map[int]*port // by interface index
 	listErr       error         // why the interfaces could not be listed
 	published     []Interface
 	attached      []string // see Attached; replaced, never changed
 	questions     []Question
+	suspects      map[Neighbor]Suspect
+	peerLinks     []Interface              // see SetPeers
 	peers         []MAC                    // nil until SetPeers is called
 	formerPeers   map[MAC]time.Time        // former peers, and until when they still count as peers
 	macs          []MAC                    // of this node
@@ -61,7 +63,7 @@ func New(c Config, logger log.Logger, reg prometheus.Registerer) *Announcer {
 		kick:          make(chan struct{}, 1),
 		changed:       make(chan struct{}, 1),
 		announced:     map[netip.Addr]Scope{},
-		unproven:      map[netip.Addr]struct{}{},
+		unchecked:     map[netip.Addr]struct{}{},
 		formerPeers:   map[MAC]time.Time{},
 		ports:         map[int]*port{},
 		lastNeighbors: map[int]neighbors{},
@@ -80,8 +82,8 @@ func New(c Config, logger log.Logger, reg prometheus.Registerer) *Announcer {
 // An address that is new, or new on an interface, is announced and answered for at once. If its scope requests a probe,
 // the probe comes first. An address whose scope has not changed is left alone.
 //
-// If the scope makes this node a stand-in, requests are answered with the absent node's MAC. Announcements start only
-// when this node owns the address.
+// If the scope makes this node a stand-in, requests are answered with the absent node's MAC. It announces that MAC only
+// after probes, and against a node that gossip has lost.
 //
 // After Set has returned, requests for other addresses are not answered, and nothing more is sent about them.
 func (a *Announcer) Set(announced map[netip.Addr]Scope) {
@@ -92,9 +94,8 @@ func (a *Announcer) Set(announced map[netip.Addr]Scope) {
 		if old, ok := a.announced[addr]; !ok || !old.Equal(scope) {
 			a.announced[addr] = scope
 			fresh = append(fresh, addr)
-			delete(a.unproven, addr)
 			if scope.Probe {
-				a.unproven[addr] = struct{}{}
+				a.unchecked[addr] = struct{}{}
 			}
 		}
 	}
@@ -102,17 +103,12 @@ func (a *Announcer) Set(announced map[netip.Addr]Scope) {
 		if _, stays := announced[addr]; !stays {
 			gone = append(gone, addr)
 			delete(a.announced, addr)
-			delete(a.unproven, addr)
+			delete(a.unchecked, addr)
 		}
 	}
 	slices.SortFunc(fresh, netip.Addr.Compare)
 	for _, p := range a.ports {
 		a.applyScopes(p, fresh, gone)
-	}
-	if len(a.ports) > 0 {
-		for _, addr := range fresh {
-			delete(a.unproven, addr)
-		}
 	}
 }
 
@@ -123,14 +119,14 @@ func (a *Announcer) applyScopes(p *port, addrs, withdraw []netip.Addr) {
 	var add []placement
 	for _, addr := range addrs {
 		scope := a.announced[addr]
-		_, probing := a.unproven[addr]
+		_, unchecked := a.unchecked[addr]
 		mac := p.link.MAC
 		if scope.IsStandIn() {
 			mac = standInMAC(scope, p.link.Name, p.link.Subnets)
 		}
 		// A stand-in that does not know the absent node's MAC cannot answer. Its own MAC would move the address.
 		if scope.Includes(on, addr) && (mac.IsUnicast() || !scope.IsStandIn()) {
-			add = append(add, placement{addr, state{mac: mac, standIn: scope.IsStandIn(), probing: probing}})
+			add = append(add, placement{addr, state{mac: mac, standIn: scope.IsStandIn(), unchecked: unchecked}})
 		} else {
 			remove = append(remove, addr)
 		}
@@ -156,13 +152,23 @@ func (a *Announcer) FollowRouters(follow bool) { a.monitor.FollowRouters(follow)
 // answers until it learns who has its addresses. A node that restarts is heard on the link before it joins the cluster.
 const peerMemory = time.Hour
 
-// SetPeers sets the MACs of the other nodes' interfaces. Their claims to this node's addresses are not conflicts: gossip
+// SetPeers sets the other nodes' interfaces. Their claims to this node's addresses are not conflicts: gossip
 // settles who owns an address, and one of them may stand in for this node. The list should include nodes whose speakers
 // are away. Conflict detection is off until SetPeers is called.
-func (a *Announcer) SetPeers(macs []MAC) {
+func (a *Announcer) SetPeers(interfaces []Interface) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	peers := append([]MAC{}, macs...) // never nil
+	if a.peers != nil && slices.EqualFunc(interfaces, a.peerLinks, Interface.Equal) {
+		return
+	}
+	a.peerLinks = interfaces
+	for _, p := range a.ports {
+		p.setPeers(interfaces)
+	}
+	peers := []MAC{} // never nil
+	for _, i := range interfaces {
+		peers = append(peers, i.MACs()...)
+	}
 	slices.SortFunc(peers, func(x, y MAC) int { return bytes.Compare(x[:], y[:]) })
 	peers = slices.Compact(peers)
 	if a.peers != nil && slices.Equal(peers, a.peers) {
@@ -232,14 +238,17 @@ func (a *Announcer) handleConflict(c Conflict, begins bool) {
 	level.Warn(a.logger).Log("msg", msg, "ip", c.Addr, "mac", c.MAC, "if", c.Interface)
 }
 
-// handleSilence is called by ports when no neighbor answers on their links anymore, and when one does again.
-func (a *Announcer) handleSilence(ifname string, begins bool) {
-	if begins {
-		level.Warn(a.logger).Log("msg", "no neighbor answers on the interface anymore: check its cable, switch port and VLAN", "if", ifname)
-	} else {
-		level.Info(a.logger).Log("msg", "neighbors answer on the interface again", "if", ifname)
-	}
+// handleLink is called by ports when the state of their link has changed.
+func (a *Announcer) handleLink(ifname string, before, now network.LinkState) {
 	go func() { // the port must not wait for a caller that is closing it
+		switch {
+		case now == network.LinkSilent:
+			level.Warn(a.logger).Log("msg", "no neighbor answers on the interface anymore: check its cable, switch port and VLAN", "if", ifname)
+		case now == network.LinkIsland:
+			level.Warn(a.logger).Log("msg", "neither the gateway nor the nodes that hear it answer: check the uplink of the switch", "if", ifname)
+		case before.Failed():
+			level.Info(a.logger).Log("msg", "neighbors answer on the interface again", "if", ifname)
+		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.publish()
@@ -261,7 +270,7 @@ func (a *Announcer) Remind() {
 func (a *Announcer) Quiesce() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.quiesced = true
+	a.node.quiesced.Store(true)
 	for _, p := range a.ports {
 		p.quiesce()
 	}

@@ -1,17 +1,10 @@
 package layer2
 
 import (
+	"bytes"
 	"net/netip"
 	"time"
 )
-
-// conflictOver is how long a host that claimed one of our addresses must be silent until the conflict is over. The
-// address is probed every defendInterval, so one of three probes would have reached it.
-const conflictOver = 3*defendInterval + defendInterval/2
-
-// peersSettle is how long another node of the cluster must answer for an address of this node until that is reported as
-// a conflict. Usually, the speakers agree on the owner in this time.
-const peersSettle = settleInterval / 2
 
 // conflict is another host's claim to an address of a port.
 type conflict struct {
@@ -19,7 +12,7 @@ type conflict struct {
 	began, heard time.Time
 	held         bool // the other host keeps the address; this node does not use it
 	reported     bool
-	outsider     bool // the other host seemed to be outside the cluster when it was last heard
+	inRing       bool // the other host was a current peer when it was last heard
 }
 
 func (c *conflict) over(now time.Time) bool {
@@ -40,9 +33,9 @@ func (c *conflict) report(addr netip.Addr, ifname string) Conflict {
 // answered reports whether an Answer has changed. Called with the lock held.
 func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Time) (begins *conflict, answered bool) {
 	if q, ok := p.inquiries[addr]; ok && p.claimMatters(addr, sender) {
-		answered = q.free || q.mac != mac
-		q.free, q.mac = false, mac
-		p.queueProbes(addr, now.Add(q.probeDelay(now)))
+		answered = q.answer != Answer{MAC: mac}
+		q.answer = Answer{MAC: mac}
+		q.queueProbes(p.queue, now.Add(q.probeDelay(now)))
 	}
 	st, ok := p.addrs[addr]
 	switch {
@@ -53,11 +46,14 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 			return nil, answered
 		}
 		return p.yield(addr, mac, sender, now), answered
-	case !st.standIn && p.node.hasLost(mac) && !p.node.minority.Load():
+	case p.node.hasLost(mac) && !p.node.minority.Load() && !p.node.quiesced.Load():
 		// Gossip cannot settle this. The probe among the announcements makes the other node give the address up.
 		p.queue.retake(addr, now)
 		p.wakeSender()
 		return nil, answered
+	case p.node.hasLost(mac) && bytes.Compare(mac[:], st.mac[:]) < 0 && !p.node.addresses.Has(addr):
+		// Both may lack a majority. Then the lower MAC wins.
+		return p.yield(addr, mac, sender, now), answered
 	case st.standIn || sender != outsider:
 		// Another node's claim is no conflict: gossip settles it.
 		return nil, answered
@@ -80,33 +76,34 @@ func (p *port) claimMatters(addr netip.Addr, sender origin) bool {
 // yield stops using an address until the other host no longer answers for it. Called with the lock held.
 func (p *port) yield(addr netip.Addr, mac MAC, sender origin, now time.Time) (begins *conflict) {
 	st := p.addrs[addr]
-	st.probing = true
+	st.probing, st.unchecked = true, st.unchecked || sender == outsider
+	delete(p.checks.trials, addr)
 	p.addrs[addr] = st
-	if p.quiesced {
+	if p.node.quiesced.Load() {
 		return nil
 	}
 	wait := settleInterval
 	if c := p.conflicts[addr]; sender == outsider {
 		wait = tenth(holdInterval)
-	} else if c == nil || now.Sub(c.began) < settleInterval {
+	} else if c == nil || now.Sub(c.began) < hurry {
 		wait = 2 * probeInterval // it may be handing over the address, or may not take it after all
 	}
-	p.queue.probe(subject{addr: addr}, now.Add(wait), probes, st.standIn)
+	p.queue.probe(subject{addr: addr}, now.Add(wait), probes, false)
 	return p.recordConflict(addr, mac, sender, now)
 }
 
-// recheckConflicts probes at once for addresses that were left to a host outside the cluster which is now known to be a
-// peer. Otherwise, no node might answer for them.
+// recheckConflicts probes at once for addresses that were left to a host which has joined gossip since. It gives them up as soon as
+// it has the claims, and no node would answer for them.
 func (p *port) recheckConflicts() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.quiesced {
+	if p.node.quiesced.Load() {
 		return
 	}
 	for addr, c := range p.conflicts {
-		if c.held && c.outsider && p.node.originOf(c.mac) == peer {
-			c.outsider = false
-			p.queue.probe(subject{addr: addr}, time.Now(), probes, p.addrs[addr].standIn)
+		if c.held && !c.inRing && p.node.inRing(c.mac) {
+			c.inRing, c.began = true, time.Now()
+			p.queue.probe(subject{addr: addr}, time.Now(), probes, false)
 			p.wakeSender()
 		}
 	}
@@ -122,7 +119,7 @@ func (p *port) recordConflict(addr netip.Addr, mac MAC, sender origin, now time.
 	}
 	held := p.addrs[addr].probing
 	known := c.reported && c.held == held
-	c.mac, c.heard, c.held, c.outsider = mac, now, held, sender == outsider
+	c.mac, c.heard, c.held, c.inRing = mac, now, held, p.node.inRing(mac)
 	if known || sender != outsider && now.Sub(c.began) < peersSettle {
 		return nil
 	}

@@ -186,7 +186,7 @@ func TestAddressIsUsedWhenAnotherHostReleasesIt(t *testing.T) {
 func TestAddressIsProbedAgainWhenItsHolderTurnsOutToBeAPeer(t *testing.T) {
 	n, a := heldByAnotherHost(t)
 	began := time.Now()
-	a.SetPeers([]MAC{a.Conflicts()[0].MAC})
+	a.SetPeers([]Interface{{MAC: a.Conflicts()[0].MAC}})
 	n.removeAddress("lan0", "192.0.2.100/24")
 	wait.For(t, "the conflict is over", func() bool { return len(a.Conflicts()) == 0 })
 	if took := time.Since(began); took > holdInterval/2 {

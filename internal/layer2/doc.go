@@ -12,6 +12,9 @@
 //	port        one usable interface: its addresses, conflicts with other hosts (conflict.go), questions whether an
 //	            address is free (question.go) or a node is silent (suspect.go), and what it sends and answers (speak.go)
 //	queue       what a port sends next, and when: probes, announcements, refreshes
+//	linkWatch   the state of the link of a port, from the next two
 //	neighbors   hosts on the link of a port, whose answers show that the link works
+//	uplink      whether the port reaches the part of its link that has the gateway
+//	trial       a series of probes, which finds an address free if witnesses answer meanwhile (check.go)
 //	groups      the multicast groups of a port
 package layer2

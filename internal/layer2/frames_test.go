@@ -29,9 +29,9 @@ func hw(mac net.HardwareAddr) MAC       { return network.MACFrom(mac) }
 func hardware(mac MAC) net.HardwareAddr { return mac[:] }
 
 // macs are for SetPeers.
-func macs(all ...net.HardwareAddr) (out []MAC) {
+func macs(all ...net.HardwareAddr) (out []Interface) {
 	for _, mac := range all {
-		out = append(out, network.MACFrom(mac))
+		out = append(out, Interface{MAC: network.MACFrom(mac)})
 	}
 	return out
 }
@@ -285,7 +285,9 @@ func deafPort(has, asks string) *port {
 		queue:     newQueue(Config{}, tenth),
 		metrics:   newSeries(prometheus.NewRegistry()),
 		node:      nodeWithoutPeers(),
-		hooks:     hooks{conflict: func(Conflict, bool) {}, silence: func(bool) {}, changed: func() {}},
+		hooks:     hooks{conflict: func(Conflict, bool) {}, changed: func() {}},
+		linkWatch: linkWatch{notify: func(_, _ network.LinkState) {}},
+		checks:    checks{trials: map[netip.Addr]*trial{}},
 		wake:      make(chan struct{}, 1),
 		lastRun:   time.Now(),
 	}

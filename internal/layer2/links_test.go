@@ -347,20 +347,3 @@ func TestKernelAnswers(t *testing.T) {
 		}
 	}
 }
-
-// The caller may not have withdrawn the addresses yet that other nodes took while the interface was down.
-func TestInterfaceThatComesBackLeavesATakenAddressAlone(t *testing.T) {
-	n, a := startOnLink(t)
-	a.SetPeers(macs(theirs(ourMAC)))
-	a.Set(onSubnet("192.0.2.100", "192.0.2.200"))
-	n.carrier("lan0", false)
-	usesInterface(t, a, "lan0", false)
-	n.addAddress("lan0", "192.0.2.100/24")
-	n.carrier("lan0", true)
-	w := n.tap("lan0")
-	w.until("the other address in use again", func(f []byte) bool { return gratuitous(f, "192.0.2.200") })
-	w.askARP("192.0.2.2", "192.0.2.100", broadcast[:])
-	if got := w.answersBefore("192.0.2.200", "192.0.2.100"); got != 0 {
-		t.Errorf("it answered %d times for an address that a peer has", got)
-	}
-}

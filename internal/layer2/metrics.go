@@ -83,7 +83,7 @@ func (a *Announcer) countQueued() (n float64) {
 
 func (a *Announcer) countSilent() (n float64) {
 	for _, i := range a.Interfaces() {
-		if i.Silent {
+		if i.Link.Failed() {
 			n++
 		}
 	}
@@ -114,4 +114,11 @@ func (m *series) readCounters(proto protocol, s Socket) {
 func (m *series) closeSocket(proto protocol, s Socket) {
 	m.readCounters(proto, s)
 	s.Close()
+}
+
+func (m *series) countSent(proto protocol, counters *byProtocol, err error) {
+	if err != nil {
+		counters = &m.sendErrors
+	}
+	counters[proto].Inc()
 }

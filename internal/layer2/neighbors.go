@@ -7,30 +7,12 @@ import (
 	"time"
 )
 
-// A link is silent if no neighbor has answered several consecutive requests. The requests are sent every askEvery, and
-// every answerTime while no neighbor answers. This detects a cut link within 400 to 550 ms. It must not take longer,
-// so that the addresses of an owner that is cut off are elsewhere within a second. With a shorter time, they would move
-// after each short interruption by a switch.
-const (
-	askEvery   = 150 * time.Millisecond
-	answerTime = 125 * time.Millisecond // a kernel answers within a millisecond
-	unanswered = 3                      // consecutive requests
-
-	// maxLateness is how late the check for an answer may be. If it is later, the whole machine may have been paused,
-	// and the answer may still be on its way.
-	maxLateness = 50 * time.Millisecond
-)
-
 const (
 	maxNeighbors = 8 // that a port remembers, so that the number of requests does not depend on the number of hosts
 	enoughPeers  = 3 // number of known peers at which the search for neighbors ends
 
-	// The first and the longest time between two searches for neighbors.
-	minSeekWait = 150 * time.Millisecond
+	// maxSeekWait is the longest time between two searches for neighbors.
 	maxSeekWait = time.Minute
-
-	// minPromptInterval is the minimum time between two requests to all neighbors that callers cause.
-	minPromptInterval = 50 * time.Millisecond
 
 	// staleAfter is the time since a neighbor was last heard after which another one can replace it.
 	staleAfter = 10 * time.Second
@@ -44,7 +26,9 @@ type neighbors struct {
 	heard  time.Time // when any host was last heard, known or not; zero if never
 	asked  time.Time // the last request that no host has answered yet, or zero
 	missed int       // consecutive requests that no host answered in time
-	silent bool
+
+	heardOutsider time.Time // like heard, for the gateway and other hosts outside the cluster
+	nodesAnswer   bool      // the kernel of a peer has answered a request
 
 	prompted time.Time // when all were last asked on behalf of a caller
 	seekAt   time.Time
@@ -61,6 +45,8 @@ type host struct {
 	missed int       // consecutive requests that it did not answer while others were heard
 }
 
+func (h host) isGone() bool { return h.missed >= unanswered }
+
 // hostKind says how useful a neighbor is as proof that the link works. Higher is better.
 type hostKind int
 
@@ -74,8 +60,8 @@ const (
 
 // recordHeard records a sign of life and reports whether it ends a silence.
 func (n *neighbors) recordHeard(mac MAC, now time.Time) (ended bool) {
-	ended = n.silent
-	n.heard, n.asked, n.missed, n.silent = now, time.Time{}, 0, false
+	ended = n.isSilent()
+	n.heard, n.asked, n.missed = now, time.Time{}, 0
 	for i := range n.known {
 		if k := &n.known[i]; k.mac == mac {
 			k.heard, k.asked, k.missed = now, time.Time{}, 0
@@ -122,7 +108,6 @@ func (n *neighbors) next(now time.Time) (ask []host, hurry bool) {
 		if n.missed == 1 {
 			n.seekAt, n.seekWait = now, 0
 		}
-		n.silent = n.silent || n.missed >= unanswered
 	}
 	n.asked = now
 	for range n.known {
@@ -132,16 +117,38 @@ func (n *neighbors) next(now time.Time) (ask []host, hurry bool) {
 		}
 	}
 	for i := range n.known {
-		if n.missed > 0 || i == n.turn {
+		if n.missed > 0 || i == n.turn || n.heard.IsZero() {
 			n.known[i].asked = now
 			ask = append(ask, n.known[i])
 		}
 	}
-	return ask, n.missed > 0
+	return ask, n.missed > 0 || n.heard.IsZero()
+}
+
+// isSilent reports whether no neighbor answers. A link that has never worked is silent after the first request.
+func (n *neighbors) isSilent() bool {
+	return n.missed >= unanswered || n.missed > 0 && n.heard.IsZero()
+}
+
+// canAsk reports whether a neighbor is known whose silence would mean something.
+func (n *neighbors) canAsk() bool {
+	return slices.ContainsFunc(n.known, func(k host) bool { return k.kind != clientHost })
+}
+
+// missesPeer reports whether a peer has not answered the last request.
+func (n *neighbors) missesPeer() bool {
+	return slices.ContainsFunc(n.known, func(k host) bool { return k.kind == nodeHost && !k.asked.IsZero() })
+}
+
+// expect adds peers that gossip has on the link, if no host was ever heard there. The port may be dead.
+func (n *neighbors) expect(peers []host) {
+	if n.heard.IsZero() && len(peers) > 0 {
+		n.known = slices.Clone(peers[:min(len(peers), maxNeighbors)])
+	}
 }
 
 // reset forgets unanswered requests. It is called if no answer can arrive or none is needed, which is not a silence.
-func (n *neighbors) reset() { n.asked, n.missed, n.silent = time.Time{}, 0, false }
+func (n *neighbors) reset() { n.asked, n.missed = time.Time{}, 0 }
 
 // removeGone removes neighbors that do not answer while others are heard.
 func (n *neighbors) removeGone(now time.Time) {
@@ -153,7 +160,7 @@ func (n *neighbors) removeGone(now time.Time) {
 			k.asked = time.Time{}
 		}
 	}
-	n.known = slices.DeleteFunc(n.known, func(k host) bool { return k.missed >= unanswered })
+	n.known = slices.DeleteFunc(n.known, host.isGone)
 }
 
 // prompt returns all neighbors, so that the caller can check the link, or none if they were asked just before.
@@ -165,12 +172,7 @@ func (n *neighbors) prompt(now time.Time) []host {
 	return slices.Clone(n.known)
 }
 
-// answered reports whether any host was heard after a call of prompt at the time since.
-func (n *neighbors) answered(since time.Time) bool {
-	return n.heard.After(since.Add(-minPromptInterval))
-}
-
-// shouldSeek reports whether to search for neighbors now: ever less often while few are known or none answers.
+// shouldSeek reports whether to search for neighbors now: once, and then ever less often while few are known or none answers.
 func (n *neighbors) shouldSeek(now time.Time) bool {
 	peers := 0
 	for _, k := range n.known {
@@ -178,15 +180,15 @@ func (n *neighbors) shouldSeek(now time.Time) bool {
 			peers++
 		}
 	}
-	if peers >= enoughPeers && n.missed == 0 || now.Before(n.seekAt) {
+	if peers >= enoughPeers && n.missed == 0 && !n.seekAt.IsZero() || now.Before(n.seekAt) {
 		return false
 	}
-	n.seekWait = min(max(minSeekWait, 2*n.seekWait), maxSeekWait)
+	n.seekWait = min(max(askEvery, 2*n.seekWait), maxSeekWait)
 	n.seekAt = now.Add(n.seekWait)
 	return true
 }
 
 // remembered returns what the next port of the same interface starts with.
 func (n *neighbors) remembered() neighbors {
-	return neighbors{known: slices.Clone(n.known), heard: n.heard}
+	return neighbors{known: slices.Clone(n.known), heard: n.heard, nodesAnswer: n.nodesAnswer}
 }

@@ -36,7 +36,7 @@ func newTestLink(kinds ...hostKind) *testLink {
 func (s *testLink) until(end time.Duration) (first time.Duration) {
 	for s.now < end {
 		ask, hurry := s.next(s.start.Add(s.now))
-		if s.silent && first == 0 {
+		if s.isSilent() && first == 0 {
 			first = s.now
 		}
 		asked := s.now
@@ -61,7 +61,7 @@ func TestLinkIsSilentHalfASecondAfterTheLastSignOfLife(t *testing.T) {
 	if first := s.until(20 * time.Second); first < cut+350*time.Millisecond || first > cut+550*time.Millisecond {
 		t.Errorf("silent at %v, cut at %v", first, cut)
 	}
-	if !s.recordHeard(MAC{5: 1}, s.start.Add(s.now)) || s.silent {
+	if !s.recordHeard(MAC{5: 1}, s.start.Add(s.now)) || s.isSilent() {
 		t.Error("the first sign of life does not end the silence")
 	}
 }
@@ -113,7 +113,7 @@ func TestLateChecksDetectNoSilence(t *testing.T) {
 	s := newTestLink(nodeHost)
 	for range 100 { // the machine is paused before each check
 		s.now += askEvery + 2*maxLateness
-		if s.next(s.start.Add(s.now)); s.silent {
+		if s.next(s.start.Add(s.now)); s.isSilent() {
 			t.Fatalf("silent after %v", s.now)
 		}
 	}
@@ -150,14 +150,24 @@ func (w *wire) introduces(a *Announcer, ifname, own, to string) {
 		} else {
 			w.askNDP(own, to, netip.MustParseAddr(to), ourMAC)
 		}
-		return !a.Heard(ifname).IsZero()
+		return !lastHeard(a, ifname).IsZero()
 	})
+}
+
+func lastHeard(a *Announcer, ifname string) (at time.Time) {
+	for _, p := range *a.watched.Load() {
+		if p.mu.Lock(); p.link.Name == ifname {
+			at = p.neighbors.heard
+		}
+		p.mu.Unlock()
+	}
+	return at
 }
 
 func silent(a *Announcer, name string) bool {
 	for _, i := range a.Interfaces() {
 		if i.Name == name {
-			return i.Silent
+			return i.Link == network.LinkSilent
 		}
 	}
 	return false
@@ -171,12 +181,12 @@ func TestLinkIsSilentWhenItsNeighborStopsAnswering(t *testing.T) {
 			n.connect("lan0", ourMAC, []string{tc.ours + bits}, []string{tc.theirs + bits})
 			a := start(t)
 			usesInterface(t, a, "lan0", true)
-			if !a.Heard("lan0").IsZero() {
+			if !lastHeard(a, "lan0").IsZero() {
 				t.Error("a neighbor was heard before there was any")
 			}
 			n.tap("lan0").introduces(a, "lan0", tc.theirs, tc.ours)
-			heard := a.Heard("lan0")
-			wait.For(t, "it answers again and again", func() bool { return a.Heard("lan0").Sub(heard) > time.Second })
+			heard := lastHeard(a, "lan0")
+			wait.For(t, "it answers again and again", func() bool { return lastHeard(a, "lan0").Sub(heard) > time.Second })
 			if silent(a, "lan0") {
 				t.Error("the link is silent, although a neighbor answers")
 			}
@@ -216,7 +226,7 @@ func TestSpeakersIntroduceThemselvesToPeers(t *testing.T) {
 		p, ok := isARP(f, arp.OperationRequest, "192.0.2.11")
 		return ok && p.TargetIP == netip.MustParseAddr("192.0.2.2") && MAC(f) == hw(w.mac)
 	})
-	wait.For(t, "the neighbor is heard", func() bool { return !a.Heard("lan0").IsZero() })
+	wait.For(t, "the neighbor is heard", func() bool { return !lastHeard(a, "lan0").IsZero() })
 }
 
 func TestRouterIsANeighbor(t *testing.T) {
@@ -227,7 +237,7 @@ func TestRouterIsANeighbor(t *testing.T) {
 	a := start(t)
 	usesInterface(t, a, "lan0", true)
 	a.SetPeers(nil)
-	wait.For(t, "it is heard", func() bool { return !a.Heard("lan0").IsZero() })
+	wait.For(t, "it is heard", func() bool { return !lastHeard(a, "lan0").IsZero() })
 	n.removeAddress("lan0", "192.0.2.2/24")
 	wait.For(t, "the link is silent without it", func() bool { return silent(a, "lan0") })
 }

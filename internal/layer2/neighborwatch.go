@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/network"
 )
 
 // watchNeighbors checks the links of all ports for signs of life until ctx is done. They share one timer, because
@@ -30,29 +31,25 @@ func (a *Announcer) watchNeighbors(ctx context.Context) {
 	timer.Stop()
 }
 
-// Heard returns when any host was last heard on the link of an interface, or the zero time if never. If neighbors are
-// there, this is at most 150 ms ago. Each call asks the neighbors for another sign of life. Changed does not signal it:
-// to wait for one, call Heard again after some milliseconds.
-func (a *Announcer) Heard(ifname string) (at time.Time) {
-	if ports := a.watched.Load(); ports != nil {
-		for _, p := range *ports {
-			if p.link.Name == ifname {
-				at = p.lastHeard()
-			}
+// setPeers finds the other nodes on the port's link among the interfaces that they report.
+func (p *port) setPeers(all []Interface) {
+	own := p.announceable()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var peers, routed []host
+	for _, i := range all {
+		h := host{addr: i.Address(ownAddress(p.own).Is4()), mac: i.MAC, kind: nodeHost}
+		if i.Link == network.LinkUnknown || i.Secondary || !h.addr.IsValid() || !own.SharesLink(i) {
+			continue
+		}
+		if peers = append(peers, h); i.Link == network.LinkRouted {
+			routed = append(routed, h)
 		}
 	}
-	return at
-}
-
-// lastHeard returns when any host was last heard on the link, and asks for another sign of life.
-func (p *port) lastHeard() time.Time {
-	b := make([]byte, 0, maxFrameLen)
-	p.pollNeighbors(b)
-	p.mu.Lock()
-	heard, ask := p.neighbors.heard, p.neighbors.prompt(time.Now())
-	p.mu.Unlock()
-	p.askNeighbors(ask, b)
-	return heard
+	p.peers = len(peers)
+	p.neighbors.expect(peers)
+	p.uplink.setRouted(routed)
+	p.reportLink()
 }
 
 // checkNeighbors reads the neighbors' answers and asks for the next sign of life. hurry reports whether the next check
@@ -62,18 +59,17 @@ func (p *port) checkNeighbors(b []byte) (hurry bool) {
 	now := time.Now()
 	p.mu.Lock()
 	p.recordRun(now)
-	was := p.neighbors.silent
-	var ask []host
+	var ask, beyond []host
 	if hears {
+		beyond = p.uplink.next(now, p.peers, p.neighbors.missesPeer())
 		ask, hurry = p.neighbors.next(now)
 	} else {
 		p.neighbors.reset()
 	}
-	seek, silent := p.neighbors.shouldSeek(now), p.neighbors.silent
+	seek, gateway := p.neighbors.shouldSeek(now), p.uplink.gateway
+	p.reportLink()
 	p.mu.Unlock()
-	if silent != was {
-		p.hooks.silence(silent)
-	}
+	ask = append(ask, beyond...)
 	if len(ask) > 0 && !p.askNeighbors(ask, b) { // a request that was not sent proves nothing
 		p.mu.Lock()
 		p.neighbors.asked = time.Time{}
@@ -81,6 +77,8 @@ func (p *port) checkNeighbors(b []byte) (hurry bool) {
 	}
 	if seek {
 		p.findNeighbors(b)
+	} else if gateway.missed > 0 && gateway.asked.Equal(now) { // the routes may have changed
+		p.readGateway()
 	}
 	return hurry
 }
@@ -99,11 +97,8 @@ func (p *port) pollNeighbors(b []byte) (open bool) {
 			now, sender := time.Now(), p.node.originOf(m.from)
 			p.mu.Lock()
 			p.recordRun(now)
-			ended := p.recordHeard(m, sender, now)
+			p.recordHeard(m, sender, now)
 			p.mu.Unlock()
-			if ended {
-				p.hooks.silence(false)
-			}
 			if m.unsolicited && sender == peer {
 				introduced = append(introduced, host{addr: m.claimed, mac: m.from})
 			}
@@ -117,7 +112,7 @@ func (p *port) pollNeighbors(b []byte) (open bool) {
 // openPolled opens the polled socket if necessary, and reports whether it is open. It is called with reading locked.
 func (p *port) openPolled() bool {
 	p.mu.RLock()
-	from := p.ownAddress()
+	from := ownAddress(p.own)
 	proto := protocolOf(from)
 	works := from.IsValid() && p.sockets[proto] != nil
 	p.mu.RUnlock()
@@ -132,37 +127,34 @@ func (p *port) openPolled() bool {
 	return p.polled != nil
 }
 
-// ownAddress returns this node's address for requests to neighbors, or the invalid address if it has none on the link.
-// It prefers IPv4, because every host answers ARP. One family is enough to check the link. Called with the lock held.
-func (p *port) ownAddress() netip.Addr {
-	if four := source(p.own, netip.IPv4Unspecified()); four.IsValid() {
-		return four
-	}
-	return source(p.own, netip.IPv6Unspecified())
-}
-
-// recordHeard records a sign of life, and reports whether it ends a silence. Called with the lock held.
-func (p *port) recordHeard(m message, sender origin, now time.Time) (ended bool) {
+// recordHeard records a sign of life. Called with the lock held.
+func (p *port) recordHeard(m message, sender origin, now time.Time) {
 	if sender == self {
-		return false
+		return
 	}
-	p.suspects.hear(m)
-	if ended = p.neighbors.recordHeard(m.from, now); ended {
+	couldAsk := p.neighbors.canAsk()
+	if p.suspects.hear(m, now) {
+		p.hooks.changed()
+	}
+	fromGateway := m.claimed.IsValid() && m.claimed == p.uplink.gateway.addr
+	fromOutside := fromGateway || sender == outsider
+	if fromOutside {
+		p.neighbors.heardOutsider = now
+	}
+	gatewayReturned := p.uplink.hear(m, now)
+	p.meet(m, sender, fromGateway, ownAddress(p.own).Is4(), now)
+	switch silenceEnded := p.neighbors.recordHeard(m.from, now); {
+	case silenceEnded:
+		p.uplink.restart()
 		p.probeAll(now)
+	case gatewayReturned || !couldAsk && p.neighbors.canAsk():
+		p.queue.remind(now) // these hosts may have missed announcements
+		p.checkAgain(now, fromOutside)
 	}
-	kind := clientHost
-	switch {
-	case sender == peer:
-		kind = nodeHost
-	case m.claimed == p.router && p.router.IsValid():
-		kind = router
+	if fromOutside && p.checks.unwitnessed {
+		p.checkAgain(now, true)
 	}
-	// The source of a request is the host's own address, and so is one that it announces to this node alone. Others may
-	// belong to Services.
-	if own := m.requested.IsValid() && m.claimed.IsValid() || m.unsolicited || kind == router; own && m.claimed.Is4() == p.ownAddress().Is4() {
-		p.neighbors.add(m.claimed, m.from, kind, now)
-	}
-	return ended
+	p.reportLink()
 }
 
 // askNeighbors asks neighbors for signs of life, and reports whether any request was sent.
@@ -185,21 +177,39 @@ func (p *port) askNeighbors(ask []host, b []byte) (sent bool) {
 // answer with a request, which contains their addresses. Before, only their MACs are known, and not their links.
 func (p *port) findNeighbors(b []byte) {
 	p.mu.RLock()
-	from := p.ownAddress()
+	from := ownAddress(p.own)
 	p.mu.RUnlock()
 	if !from.IsValid() {
 		return
 	}
 	proto := protocolOf(from)
-	if gw := p.config.System.Gateway(p.link.Index, from.Is4()); gw.IsValid() {
-		p.mu.Lock()
-		p.router = gw
-		p.mu.Unlock()
+	if gw := p.readGateway(); gw.IsValid() && gw.Is4() == from.Is4() {
 		_ = p.write(proto, request(b, MAC{}, p.link.MAC, from, gw)) // repeated by the next search
 	}
 	for _, mac := range p.node.randomPeers(enoughPeers) {
 		_ = p.write(proto, introduction(b, mac, p.link.MAC, from))
 	}
+}
+
+// readGateway reads the link's gateway from the node's routes, and returns it.
+func (p *port) readGateway() netip.Addr {
+	p.mu.RLock()
+	v4 := ownAddress(p.own).Is4()
+	p.mu.RUnlock()
+	gateway := p.config.System.Gateway(p.link.Index, v4)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.uplink.setGateway(gateway)
+	return gateway
+}
+
+// ownAddress returns this node's address for requests to neighbors, or the invalid address if it has none on the link.
+// It prefers IPv4, because every host answers ARP. One family is enough to check the link.
+func ownAddress(own []netip.Prefix) netip.Addr {
+	if four := source(own, netip.IPv4Unspecified()); four.IsValid() {
+		return four
+	}
+	return source(own, netip.IPv6Unspecified())
 }
 
 // source returns which of our addresses to use for a request for addr: preferably one in the same subnet. It returns

@@ -11,6 +11,7 @@ import (
 // node is what ports know about their node and its cluster. Its methods may be called with any lock held.
 type node struct {
 	minority  atomic.Bool // this node sees only a minority of the cluster
+	quiesced  atomic.Bool // it sends no more announcements and probes
 	roster    atomic.Pointer[roster]
 	addresses *netmon.Addresses
 }
@@ -61,6 +62,12 @@ func (n *node) inRing(mac MAC) bool {
 
 // hasLost reports whether a MAC belongs to a former peer.
 func (n *node) hasLost(mac MAC) bool { return n.originOf(mac) == peer && !n.inRing(mac) }
+
+// hasLostAny reports whether there is a former peer.
+func (n *node) hasLostAny() bool {
+	r := n.roster.Load()
+	return r != nil && len(r.peers) > len(r.there)
+}
 
 // receive parses a frame. It ignores the answers of a peer that still stands in for one that this node has lost. They are no sign of
 // life, and the stand-in stops when this node claims the address.

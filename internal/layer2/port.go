@@ -10,6 +10,7 @@ import (
 
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/netmon"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/sockets"
 )
 
@@ -29,14 +30,13 @@ type port struct {
 	allMulticast bool // the interface receives all groups
 	addrs        map[netip.Addr]state
 	conflicts    map[netip.Addr]*conflict // of these
+	checks       checks
 	inquiries    map[netip.Addr]*inquiry
 	suspects     suspects
 	queue        *queue
-	quiesced     bool           // no more announcements and probes
 	own          []netip.Prefix // this node's own addresses on the interface; replaced, never changed
-	neighbors    neighbors
-	router       netip.Addr // as of the last search for neighbors
-	lastRun      time.Time  // when the port last ran
+	lastRun      time.Time      // when the port last ran
+	linkWatch
 
 	reading sync.Mutex   // guards polled, polls and closed; it is locked before mu
 	polled  PolledSocket // for packets that are sent to this host alone; nil if not open
@@ -55,18 +55,19 @@ type port struct {
 
 // hooks notify the port's announcer. They are called from the port's own goroutines and must not call the port.
 type hooks struct {
-	failed   func(*port, protocol, error)  // a socket failed
-	refused  func(error)                   // groups cannot be joined
-	conflict func(c Conflict, begins bool) // a conflict began or ended
-	silence  func(begins bool)             // a silence of the link began or ended
-	changed  func()                        // an Answer changed, a suspect is silent, or an address with a conflict was removed
+	failed   func(*port, protocol, error)        // a socket failed
+	refused  func(error)                         // groups cannot be joined
+	conflict func(c Conflict, begins bool)       // a conflict began or ended
+	link     func(before, now network.LinkState) // the state of the link changed
+	changed  func()                              // answers, silent suspects, checked addresses or conflicts changed
 }
 
 // state is how a port treats one of its addresses.
 type state struct {
-	mac     MAC  // the MAC in the port's answers: its own, or that of an absent node
-	standIn bool // mac is an absent node's
-	probing bool // it is not used yet
+	mac       MAC  // the MAC in the port's answers: its own, or that of an absent node
+	standIn   bool // mac is an absent node's
+	probing   bool // it is not used yet
+	unchecked bool // it was not found free before witnesses
 }
 
 // placement adds an address to a port.
@@ -76,7 +77,7 @@ type placement struct {
 }
 
 // newPort returns a port without sockets. known are the neighbors of the interface's previous port.
-func newPort(l netmon.Link, c Config, m *series, n *node, known neighbors, quiesced bool, h hooks) *port {
+func newPort(l netmon.Link, c Config, m *series, n *node, known neighbors, h hooks) *port {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &port{
 		link:      l,
@@ -86,16 +87,17 @@ func newPort(l netmon.Link, c Config, m *series, n *node, known neighbors, quies
 		hooks:     h,
 		addrs:     map[netip.Addr]state{},
 		conflicts: map[netip.Addr]*conflict{},
+		checks:    checks{trials: map[netip.Addr]*trial{}},
 		inquiries: map[netip.Addr]*inquiry{},
-		quiesced:  quiesced,
 		own:       l.Own,
-		neighbors: known,
+		linkWatch: linkWatch{neighbors: known, notify: h.link},
 		lastRun:   time.Now(),
 		groups:    newGroups(l.Index),
 		wake:      make(chan struct{}, 1),
 		done:      make(chan struct{}),
 	}
 	p.queue = p.newQueue()
+	p.reported = p.linkState()
 	p.end = cancel
 	go p.send(ctx)
 	p.running.Go(func() { p.groups.run(ctx, p.handleJoinError, p.handleManyGroups) })
@@ -204,23 +206,25 @@ func (p *port) update(add []placement, remove []netip.Addr) {
 
 	now := time.Now()
 	var gone []netip.Addr
-	ended := false
+	changed := false
 	p.mu.Lock()
 	p.recordRun(now)
 	for _, addr := range remove {
 		if _, ok := p.addrs[addr]; ok {
 			gone = append(gone, addr)
 		}
-		ended = ended || p.conflicts[addr] != nil
+		changed = changed || p.conflicts[addr] != nil
 		delete(p.addrs, addr)
+		delete(p.checks.trials, addr)
 		delete(p.conflicts, addr)
 		p.queue.remove(subject{addr: addr})
 	}
 	for _, a := range add {
 		p.add(a.addr, a.state)
 	}
+	changed = changed || len(p.checks.free) > 0
 	p.mu.Unlock()
-	if ended {
+	if changed {
 		p.hooks.changed()
 	}
 
@@ -230,10 +234,15 @@ func (p *port) update(add []placement, remove []netip.Addr) {
 // add adds an address or changes its state. Called with the lock held.
 func (p *port) add(addr netip.Addr, st state) {
 	old, have := p.addrs[addr]
+	isRequested := st.unchecked
 	if have { // a stand-in that becomes the owner need not probe; an address that another host has still does
-		st.probing = old.probing
+		st.probing, st.unchecked = old.probing, old.unchecked
 	} else {
-		st.probing = st.probing && !p.config.NoProbes && !p.quiesced
+		st.unchecked = isRequested && !p.config.NoProbes
+		st.probing = st.unchecked
+	}
+	if isRequested && !st.probing && !st.unchecked {
+		p.checks.free = append(p.checks.free, addr)
 	}
 	if have && old == st {
 		return
@@ -312,20 +321,15 @@ func (p *port) knows(addr netip.Addr) bool {
 	return has || asks || slices.Contains(p.suspects.addresses(), addr)
 }
 
-func (p *port) lookup(addr netip.Addr) (state, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	st, ok := p.addrs[addr]
-	return st, ok
-}
-
 // enqueue queues an address's probes or announcements. Called with the lock held.
 func (p *port) enqueue(addr netip.Addr, st state) {
 	switch {
-	case p.quiesced:
+	case p.node.quiesced.Load():
 		return
 	case st.probing:
-		p.queue.probe(subject{addr: addr}, time.Now(), probes, st.standIn)
+		p.queue.probe(subject{addr: addr}, time.Now(), probes, false)
+	case st.standIn && p.node.hasLostAny(): // such a node may have taken the address while nobody answered
+		p.queue.probe(subject{addr: addr}, time.Now(), 1, true)
 	case st.standIn:
 		p.queue.remove(subject{addr: addr})
 	default:
@@ -347,7 +351,6 @@ func (p *port) remind() {
 func (p *port) quiesce() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.quiesced = true
 	p.queue = p.newQueue()
 }
 
@@ -372,7 +375,7 @@ func (p *port) unusedAddresses() (out []netip.Addr) {
 
 // potential returns the interface as if its sockets were open. Addresses are added to a port before its sockets work.
 func (p *port) potential() Interface {
-	return Interface{Name: p.link.Name, ARP: true, NDP: true, Subnets: p.link.Subnets}
+	return Interface{Name: p.link.Name, ARP: true, NDP: true, Subnets: p.link.Subnets, Secondary: p.link.Secondary}
 }
 
 // announceable returns the interface with the protocols and subnets for which it can announce addresses now.
@@ -380,13 +383,13 @@ func (p *port) announceable() Interface {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	i := Interface{
-		Name:   p.link.Name,
-		MAC:    p.link.MAC,
-		ARP:    p.sockets[protocolARP] != nil,
-		NDP:    p.sockets[protocolNDP] != nil,
-		Silent: p.neighbors.silent,
+		Name: p.link.Name,
+		MAC:  p.link.MAC,
+		ARP:  p.sockets[protocolARP] != nil,
+		NDP:  p.sockets[protocolNDP] != nil,
+		Link: p.linkState(),
 
-		PortMACs: p.link.PortMACs, Deprecated: p.link.Deprecated,
+		PortMACs: p.link.PortMACs, Deprecated: p.link.Deprecated, Secondary: p.link.Secondary,
 	}
 	for _, own := range p.own {
 		switch a := own.Addr(); {

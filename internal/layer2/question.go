@@ -6,41 +6,11 @@ import (
 	"time"
 )
 
-// takeProbes is how many probes must be unanswered until a Question's address counts as free. Clients are waiting.
-const takeProbes = 2
-
-// doubtProbes is the same for a node that sees only a minority. The owner is probably alive and may be busy. They take
-// maxPause: an owner that was silent for longer probes for the address itself before it answers again.
-const doubtProbes = 5
-
-// hurry is how long an address is probed at short intervals after an answer. An owner that is cut off from the others
-// gives it up as soon as it has noticed that. A node that stood in for the owner may have sent its last answer.
-const hurry = 2 * time.Second
-
 // inquiry is a port's state of a Question.
 type inquiry struct {
-	take         bool
-	to           MAC
-	began, asked time.Time // first and last probe
-	linkWorked   bool      // the link worked at the last probe: a host had been heard since the probe before
-	repeated     bool      // the last probe was not the first
-	free         bool
-	mac          MAC // of the host that answered last
-}
-
-// recordProbe records that a probe is sent now.
-func (q *inquiry) recordProbe(n *neighbors, now time.Time) {
-	q.linkWorked = n.answered(q.asked)
-	q.repeated = !q.asked.Before(q.began)
-	q.asked = now
-}
-
-// reachedLink reports whether hosts were heard before and after a probe. Otherwise, a missing answer proves nothing.
-func (q *inquiry) reachedLink(n *neighbors) bool {
-	if !q.repeated { // a busy node leaves probes out, and the link may have failed just before the only one
-		return q.linkWorked && n.heard.After(q.asked)
-	}
-	return q.linkWorked && n.answered(q.asked)
+	Question
+	trial
+	answer Answer
 }
 
 // Ask replaces the open Questions. Each address is probed at once, and then about every second while its Question is
@@ -81,7 +51,7 @@ func (p *port) setQuestions(questions []Question) {
 	var add, remove []netip.Addr
 	p.mu.RLock()
 	for addr, want := range open {
-		if q := p.inquiries[addr]; q == nil || q.take != want.Take || q.to != want.To {
+		if q := p.inquiries[addr]; q == nil || q.Take != want.Take || q.To != want.To {
 			add = append(add, addr)
 		}
 	}
@@ -99,35 +69,34 @@ func (p *port) setQuestions(questions []Question) {
 		p.queue.remove(subject{addr, true})
 	}
 	for _, addr := range add {
-		p.inquiries[addr] = &inquiry{take: open[addr].Take, to: open[addr].To}
-		p.inquire(addr, time.Now())
+		p.inquiries[addr] = &inquiry{Question: open[addr]}
+		p.inquiries[addr].start(p.queue, time.Now())
 	}
 	p.wakeSender()
 	p.mu.Unlock()
 	p.listen(remove, false, false)
 }
 
-// asks reports whether the port has Questions or suspects.
+// asks reports whether the port waits for the answers of witnesses.
 func (p *port) asks() bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return len(p.inquiries) > 0 || len(p.suspects) > 0
+	return len(p.inquiries) > 0 || len(p.suspects) > 0 || len(p.checks.trials) > 0
 }
 
-// inquire starts the probes of a Question. Called with the lock held.
-func (p *port) inquire(addr netip.Addr, now time.Time) {
-	q := p.inquiries[addr]
-	q.began, q.free = now, false
-	p.queueProbes(addr, now)
+// start starts the probes of a Question.
+func (q *inquiry) start(out *queue, now time.Time) {
+	q.began, q.answer.Free = now, false
+	q.queueProbes(out, now)
 }
 
-// queueProbes queues a series of probes for a Question. Called with the lock held.
-func (p *port) queueProbes(addr netip.Addr, at time.Time) {
+// queueProbes queues a series of probes.
+func (q *inquiry) queueProbes(out *queue, at time.Time) {
 	count := doubtProbes
-	if p.inquiries[addr].take {
+	if q.Take {
 		count = takeProbes
 	}
-	p.queue.probe(subject{addr, true}, at, count, true)
+	out.probe(subject{q.Addr, true}, at, count, true)
 }
 
 // probeDelay returns the time from an answer to the next probe.
@@ -145,17 +114,17 @@ func (p *port) handleUnanswered(addr netip.Addr, now time.Time) (changed bool) {
 	if !ok {
 		return false
 	}
-	if !q.reachedLink(&p.neighbors) {
+	if !q.reachedLink(p.neighbors.heard) {
 		if now.Sub(q.began) < settleInterval {
 			p.queue.probe(subject{addr, true}, now, 1, true)
 		} else {
-			p.queueProbes(addr, now.Add(settleInterval))
+			q.queueProbes(p.queue, now.Add(settleInterval))
 		}
 		return false
 	}
-	p.queueProbes(addr, now.Add(settleInterval))
-	changed = !q.free
-	q.free, q.mac = true, MAC{}
+	q.queueProbes(p.queue, now.Add(settleInterval))
+	changed = !q.answer.Free
+	q.answer = Answer{Free: true}
 	return changed
 }
 
@@ -165,11 +134,8 @@ func (p *port) listAnswers(out map[netip.Addr]Answer) {
 	defer p.mu.Unlock()
 	p.recordRun(time.Now())
 	for addr, q := range p.inquiries {
-		switch known := out[addr]; {
-		case q.mac != (MAC{}):
-			out[addr] = Answer{MAC: q.mac}
-		case q.free && known.MAC == (MAC{}):
-			out[addr] = Answer{Free: true}
+		if q.answer.MAC != (MAC{}) || q.answer.Free && out[addr].MAC == (MAC{}) {
+			out[addr] = q.answer
 		}
 	}
 }

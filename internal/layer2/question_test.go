@@ -123,17 +123,17 @@ func TestProbesCountOnlyBetweenSignsOfLife(t *testing.T) {
 		{"the link returns after the second probe", []int{100, 200}, []int{9, 201}, false},
 	} {
 		var n neighbors
-		q := inquiry{began: time.Now()}
+		q := trial{began: time.Now()}
 		for ms := range 300 {
 			now := q.began.Add(time.Duration(ms) * time.Millisecond)
 			if slices.Contains(c.heard, ms) {
 				n.recordHeard(otherNode.MAC, now)
 			}
 			if slices.Contains(c.probes, ms) {
-				q.recordProbe(&n, now)
+				q.recordProbe(n.heard, now)
 			}
 		}
-		if got := q.reachedLink(&n); got != c.want {
+		if got := q.reachedLink(n.heard); got != c.want {
 			t.Errorf("%s: reachedLink = %v, want %v", c.name, got, c.want)
 		}
 	}
@@ -261,9 +261,10 @@ func TestStandInProbesForAnAddressThatAnotherHostHad(t *testing.T) {
 	if got := w.answersBefore("192.0.2.200", "192.0.2.100"); got != 0 {
 		t.Errorf("it was answered %d times", got)
 	}
-	if got := w.announcementsBefore(a, "192.0.2.201", "192.0.2.200"); got != 0 {
-		t.Errorf("the other was announced %d times", got)
-	}
+	w.until("an announcement of the other one, which its owner may never have sent", func(f []byte) bool {
+		m, _ := parse(f)
+		return gratuitous(f, "192.0.2.200") && m.from == hw(absentMAC)
+	})
 }
 
 // After a shorter pause, the owner would continue to answer without noticing that another node does so too.

@@ -17,35 +17,10 @@ const (
 	// found.
 	verified = 2
 
-	// probes is the number of probes before an address is used (PROBE_NUM of RFC 5227, section 1.1). If so many
-	// addresses are new that the rate limit leaves no room for all probes in their time, there are fewer, at least one.
-	probes = 3
-
-	// probeInterval is the time between two probes, and after the last one. RFC 5227 requires 1 to 2 s, and up to 7 s
-	// in total, for hosts whose link has just come up and may not forward yet. Our link has been up, hosts answer
-	// within a millisecond, and users are waiting. A host that answers after 300 ms is found when the address has been
-	// announced.
-	probeInterval = 100 * time.Millisecond
-
-	// holdInterval is the time between two series of probes for an address that a host outside the cluster has.
-	holdInterval = 10 * time.Second
-
-	// settleInterval is the same for an address that another node of the cluster answers for, and for a Question. Their
-	// owner may change at any time, and clients are waiting then.
-	settleInterval = time.Second
-
 	// maxBacklogWait is how much longer the queue waits for an answer while received frames have not all been handled:
 	// the answer may be one of them. During a flood, there are always more.
 	maxBacklogWait  = 200 * time.Millisecond
 	backlogInterval = 10 * time.Millisecond // until the backlog is checked again
-
-	// defendInterval is the minimum time between two announcements that defend an address against another host's claim
-	// (DEFEND_INTERVAL of RFC 5227, section 1.1). Two hosts that respond to each other at once would fill the link.
-	defendInterval = 10 * time.Second
-
-	// remindDelay is how long after a member's return all addresses are announced once more. By then, it has learned
-	// the owners, and no longer answers for addresses that it has lost.
-	remindDelay = time.Second
 
 	// paceCredit is how many delayed packets may be sent at once after the process was not scheduled. It must leave
 	// room for the requests to one suspect and its witnesses.
@@ -84,10 +59,9 @@ type subject struct {
 // entry is what the queue sends about a subject at the time at.
 type entry struct {
 	subject
-	series    int  // number of probes with which it began
-	n         int  // number of announcements so far; if negative, the remaining probes
-	quiet     bool // it is only probed for, not announced
-	probed    bool
+	series    int       // number of probes with which it began
+	n         int       // number of announcements so far; if negative, the remaining probes
+	quiet     bool      // it is only probed for, not announced
 	deadline  time.Time // when the time for answers to its probes ends
 	deferred  int       // how often that time was extended
 	reminders int       // how many are still to be sent
@@ -131,7 +105,7 @@ func (q *queue) add(addr netip.Addr, now time.Time) {
 // probe starts a number of probes for a subject at the time at. If no host answers, next returns a step that says so.
 // The announcements of the address follow, unless quiet is set.
 func (q *queue) probe(s subject, at time.Time, count int, quiet bool) {
-	q.put(&entry{subject: s, at: at, class: probing, series: count, n: -count, quiet: quiet, probed: true})
+	q.put(&entry{subject: s, at: at, class: probing, series: count, n: -count, quiet: quiet})
 }
 
 // restartProbes restarts the probes for a subject at the time at, if they are not finished.
@@ -171,7 +145,7 @@ func (q *queue) defend(addr netip.Addr, now time.Time) {
 
 // retake announces an address as if it had just been taken over, unless its announcements are under way.
 func (q *queue) retake(addr netip.Addr, now time.Time) {
-	if e, ok := q.entries[subject{addr: addr}]; ok && e.class == refresh {
+	if e, ok := q.entries[subject{addr: addr}]; !ok || e.quiet || e.class == refresh {
 		q.add(addr, now)
 	}
 }
@@ -179,7 +153,7 @@ func (q *queue) retake(addr netip.Addr, now time.Time) {
 // remind announces all addresses in the near future, in two rounds. The first one updates the neighbors as fast as the
 // rate limit allows. The second one has probes, which make a node that gossip still lacks give its addresses up.
 func (q *queue) remind(now time.Time) {
-	at := now.Add(q.jitter(remindDelay))
+	at := now.Add(q.jitter(settleInterval)) // by then, a member that has returned knows the owners
 	for _, e := range q.entries {
 		if e.class != refresh {
 			continue
@@ -262,7 +236,7 @@ func (q *queue) advance(e *entry, now time.Time) step {
 	s := step{subject: e.subject, n: e.n}
 	// The first announcement of an address that was taken over is not delayed by probes. A later probe finds a host
 	// that had the address all along, or a kernel that answers itself.
-	s.probe = s.n >= 0 && !q.noProbes && (e.contested || e.reminders == 1 || s.n == verified && !e.probed)
+	s.probe = s.n >= 0 && !q.noProbes && (e.contested || e.reminders == 1 || s.n == verified && e.series == 0)
 	e.reminders = max(0, e.reminders-1)
 	e.n++
 	switch {

@@ -297,7 +297,7 @@ func TestProbesFollowTheRemindersOfAllAddresses(t *testing.T) {
 	now := start.Add(30 * time.Second)
 	q.remind(now)
 	var probed []bool
-	for end := now.Add(2*remindDelay + q.refresh); now.Before(end); {
+	for end := now.Add(2*settleInterval + q.refresh); now.Before(end); {
 		s, wait := q.next(now)
 		if now = now.Add(wait); wait == 0 {
 			probed = append(probed, s.probe)

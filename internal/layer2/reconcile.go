@@ -15,6 +15,7 @@ import (
 
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/netmon"
+	"heraldlb.io/herald/internal/network"
 )
 
 const (
@@ -129,7 +130,6 @@ func (a *Announcer) updatePorts(links []netmon.Link, now time.Time) {
 	for _, l := range links {
 		if len(l.Subnets) > 0 || named(a.named, l.Name) {
 			wanted[l.Index] = l
-			a.doubtIfBack(l.Index)
 		}
 	}
 	for _, index := range slices.Collect(maps.Keys(a.ports)) {
@@ -139,50 +139,37 @@ func (a *Announcer) updatePorts(links []netmon.Link, now time.Time) {
 			a.closePort(index)
 		}
 	}
-	var placed bool
 	for index, l := range wanted {
 		p, ok := a.ports[index]
-		replace := !ok || !slices.Equal(p.link.Subnets, l.Subnets)
+		replace := !ok || !slices.Equal(p.link.Subnets, l.Subnets) || p.link.Secondary != l.Secondary
 		if !ok {
 			level.Info(a.logger).Log("msg", "interface is usable", "if", l.Name, "mac", l.MAC, "subnets", fmt.Sprint(l.Subnets))
-			p = newPort(l, a.config, a.metrics, &a.node, a.lastNeighbors[index], a.quiesced, hooks{
+			p = newPort(l, a.config, a.metrics, &a.node, a.lastNeighbors[index], hooks{
 				failed: a.handleSocketError,
 				refused: func(err error) {
 					level.Warn(a.logger).Log("msg", "cannot join solicited-node groups; where switches snoop MLD, neighbors may not reach the addresses", "if", l.Name, "err", err)
 				},
 				conflict: a.handleConflict,
-				silence:  func(begins bool) { a.handleSilence(l.Name, begins) },
+				link:     func(before, now network.LinkState) { a.handleLink(l.Name, before, now) },
 				changed:  a.notify,
 			})
 			a.ports[index] = p
 		}
 		p.link.Subnets, p.link.PortMACs, p.link.Deprecated = l.Subnets, l.PortMACs, l.Deprecated
+		p.link.Secondary = l.Secondary
 		p.setOwn(l.Own)
 		for proto := range protocols {
 			a.openSocket(p, proto, now)
 		}
 		if replace {
+			p.setPeers(a.peerLinks)
 			a.applyScopes(p, slices.SortedFunc(maps.Keys(a.announced), netip.Addr.Compare), nil)
 			p.setQuestions(a.questions)
-			placed = true
+			p.setSuspects(a.suspects)
 		}
 	}
 	ports := slices.Collect(maps.Values(a.ports))
 	a.watched.Store(&ports)
-	if placed {
-		clear(a.unproven)
-	}
-}
-
-// doubtIfBack makes an interface that was down probe for its addresses before it answers. Other nodes may have taken them,
-// and the caller may not know yet.
-func (a *Announcer) doubtIfBack(index int) {
-	if a.ports[index] != nil || !a.everUsed(index) {
-		return
-	}
-	for addr := range a.announced {
-		a.unproven[addr] = struct{}{}
-	}
 }
 
 // openSocket opens a port's socket, unless it is open or must not be retried yet.
@@ -250,7 +237,7 @@ func (a *Announcer) closePort(index int) {
 	p := a.ports[index]
 	delete(a.ports, index)
 	for _, addr := range p.unusedAddresses() { // probe for them again when the interface is back
-		a.unproven[addr] = struct{}{}
+		a.unchecked[addr] = struct{}{}
 	}
 	a.lastNeighbors[index] = p.stop()
 	a.closing.Go(p.close)

@@ -63,7 +63,6 @@ func TestSpeakersFindEachOther(t *testing.T) {
 		return nil
 	})
 	wait.For(t, "this speaker knows the other one by its own address", func() bool {
-		a.Heard("lan0") // sends it a request
 		ports := *a.watched.Load()
 		ports[0].mu.Lock()
 		defer ports[0].mu.Unlock()

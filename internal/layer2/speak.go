@@ -10,10 +10,6 @@ import (
 // maxFrameLen is the length of the longest frame that we send.
 const maxFrameLen = ndpFrameLen + linkOptionLen
 
-// maxPause is how long a port may be paused and still answer for its addresses. After a longer pause (SIGSTOP, no CPU,
-// or a paused virtual machine unless its clock was stopped too), other nodes may have taken over its addresses.
-const maxPause = 500 * time.Millisecond
-
 // send sends what the queue returns until ctx is done.
 func (p *port) send(ctx context.Context) {
 	defer close(p.done)
@@ -66,27 +62,32 @@ func (p *port) recordRun(now time.Time) {
 // probeAll probes for all addresses before the port answers for them again, because other hosts may have taken them
 // unnoticed. Called with the lock held.
 func (p *port) probeAll(now time.Time) {
-	if p.quiesced {
+	if p.node.quiesced.Load() {
 		return
 	}
-	for addr, st := range p.addrs {
-		count := 1
-		if st.probing {
-			count = probes
-		}
-		st.probing = true
-		p.addrs[addr] = st
-		p.queue.probe(subject{addr: addr}, now, count, st.standIn)
+	for addr := range p.addrs {
+		p.probeAgain(addr, now)
 	}
-	for addr := range p.inquiries {
-		p.inquire(addr, now)
+	for _, q := range p.inquiries {
+		q.start(p.queue, now)
 	}
 	p.suspects.restart()
 	p.wakeSender()
 }
 
+// probeAgain stops answering for an address until it was probed for. Called with the lock held.
+func (p *port) probeAgain(addr netip.Addr, now time.Time) {
+	st, count := p.addrs[addr], 1
+	if st.probing || st.unchecked {
+		count = probes
+	}
+	st.probing = true
+	p.addrs[addr] = st
+	p.queue.probe(subject{addr: addr}, now, count, false)
+}
+
 // finishProbes handles a step whose probes no host has answered: the port answers for the address from now on. It
-// returns the conflict that has ended, if any. For an inquiry, answered reports whether the Answer has changed. It is
+// returns the conflict that has ended, if any. answered reports whether an Answer or TakeChecked has news. It is
 // called under the same lock as queue.next, so that later claims are handled afterwards.
 func (p *port) finishProbes(s step, now time.Time) (over *conflict, answered bool) {
 	if s.n < 0 {
@@ -96,13 +97,18 @@ func (p *port) finishProbes(s step, now time.Time) (over *conflict, answered boo
 		return nil, p.handleUnanswered(s.addr, now)
 	}
 	if st, ok := p.addrs[s.addr]; ok && st.probing {
-		st.probing = false
+		if answered, st.probing = st.unchecked, false; st.unchecked {
+			st = p.finishCheck(s.addr, now)
+		}
+		if st.probing {
+			return nil, false
+		}
 		p.addrs[s.addr] = st
 	}
 	if c := p.conflicts[s.addr]; c != nil && c.over(now) {
-		return p.endConflict(s.addr), false
+		return p.endConflict(s.addr), answered
 	}
-	return nil, false
+	return nil, answered
 }
 
 // sendStep sends one step of the queue. It uses the buffer b for frames.
@@ -114,13 +120,18 @@ func (p *port) sendStep(s step, b []byte) {
 		p.sendProbe(s.subject, b)
 		return
 	}
-	if st, ok := p.lookup(s.addr); !ok || st.standIn || st.probing { // changed since the queue returned the step
+	p.mu.RLock()
+	st, ok := p.addrs[s.addr]
+	mayMeetOwner := st.unchecked && p.checks.unwitnessed && s.n > 0 // the rest of the link can return at any time
+	p.mu.RUnlock()
+	if !ok || st.probing || mayMeetOwner { // it may have changed since the queue returned the step
 		return
 	}
-	proto := protocolOf(s.addr)
-	p.countSent(proto, &p.metrics.announcements, p.write(proto, announcement(b, p.link.MAC, s.addr, s.n)))
+	proto, frame := protocolOf(s.addr), announcement(b, st.mac, s.addr, s.n)
+	copy(frame[len(MAC{}):], p.link.MAC[:]) // a stand-in sends from its own MAC, or switches would learn the wrong port
+	p.metrics.countSent(proto, &p.metrics.announcements, p.write(proto, frame))
 	if s.probe {
-		p.countSent(proto, &p.metrics.probes, p.write(proto, p.probeFrame(s.addr, true, MAC{}, b)))
+		p.metrics.countSent(proto, &p.metrics.probes, p.write(proto, p.probeFrame(s.addr, true, MAC{}, b)))
 	}
 }
 
@@ -128,18 +139,25 @@ func (p *port) sendStep(s step, b []byte) {
 func (p *port) sendProbe(s subject, b []byte) {
 	takes, to := true, MAC{}
 	var neighbors []host
-	if s.inquiry {
-		p.mu.Lock()
-		if q, ok := p.inquiries[s.addr]; ok {
-			takes, to = q.take, q.to
-			q.recordProbe(&p.neighbors, time.Now())
-			neighbors = p.neighbors.prompt(q.asked)
+	now := time.Now()
+	p.mu.Lock()
+	if q, ok := p.inquiries[s.addr]; ok && s.inquiry {
+		takes, to = q.Take, q.To
+		q.recordProbe(p.neighbors.heard, now)
+		neighbors = p.neighbors.prompt(now)
+	} else if st, ok := p.addrs[s.addr]; ok {
+		// An owner that was paused or cut off leaves gossip time to say whether it still is the owner.
+		c := p.conflicts[s.addr]
+		takes = !st.standIn && (st.unchecked || c != nil && now.Sub(c.began) >= settleInterval)
+		if st.unchecked {
+			p.checks.trialOf(s.addr, now).recordProbe(p.heardWitness(), now)
+			neighbors = p.witnessesOfCheck(len(p.inquiries) > 0, now)
 		}
-		p.mu.Unlock()
 	}
+	p.mu.Unlock()
 	proto := protocolOf(s.addr)
 	err := p.write(proto, p.probeFrame(s.addr, takes, to, b))
-	p.countSent(proto, &p.metrics.probes, err)
+	p.metrics.countSent(proto, &p.metrics.probes, err)
 	if err != nil { // a probe that was not sent proves nothing
 		p.mu.Lock()
 		p.queue.restartProbes(s, time.Now().Add(settleInterval))
@@ -174,13 +192,6 @@ func (p *port) write(proto protocol, frame []byte) error {
 	return s.Write(frame)
 }
 
-func (p *port) countSent(proto protocol, counters *byProtocol, err error) {
-	if err != nil {
-		counters = &p.metrics.sendErrors
-	}
-	counters[proto].Inc()
-}
-
 // handler returns a function that handles received frames. It is not safe for concurrent use.
 func (p *port) handler() func(frame []byte) {
 	b := make([]byte, 0, maxFrameLen)
@@ -191,7 +202,7 @@ func (p *port) handler() func(frame []byte) {
 		}
 		if mac, ok := p.handle(m); ok {
 			proto := protocolOf(m.requested)
-			p.countSent(proto, &p.metrics.answers, p.write(proto, answer(b, p.link.MAC, mac, m)))
+			p.metrics.countSent(proto, &p.metrics.answers, p.write(proto, answer(b, p.link.MAC, mac, m)))
 		}
 	}
 }
@@ -200,11 +211,11 @@ func (p *port) handler() func(frame []byte) {
 func (p *port) handle(m message) (mac MAC, answer bool) {
 	now, sender := time.Now(), p.node.originOf(m.from)
 	var begins, over *conflict
-	var ended, answered bool
+	var answered bool
 	p.mu.Lock()
 	p.recordRun(now)
 	if sender != self {
-		ended = p.recordHeard(message{from: m.from, claimed: m.claimed, requested: m.requested}, sender, now)
+		p.recordHeard(message{from: m.from, claimed: m.claimed, requested: m.requested}, sender, now)
 		if m.claimed.IsValid() {
 			begins, answered = p.handleClaim(m.claimed, m.from, sender, now)
 		}
@@ -235,9 +246,6 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 	}
 	if answered {
 		p.hooks.changed()
-	}
-	if ended {
-		p.hooks.silence(false)
 	}
 	return mac, answer
 }

@@ -182,3 +182,22 @@ func TestStandInMAC(t *testing.T) {
 		t.Error("scopes with other MACs are equal")
 	}
 }
+
+// A node that gossip has lost can take an address before the stand-in begins.
+func TestStandInTakesAnAddressBackFromALostPeer(t *testing.T) {
+	for vip, bits := range map[string]string{"192.0.2.100": "/24", "2001:db8::100": "/64"} {
+		t.Run(vip, func(t *testing.T) {
+			n, a := startOnLink(t)
+			n.addAddress("lan0", vip+bits)
+			w := n.tap("lan0")
+			a.SetPeers(macs(absentMAC, theirs(ourMAC)))
+			a.SetPeers(macs(absentMAC))
+			a.Set(inPlace(vip))
+			w.until("the probe to which the peer yields", func(f []byte) bool { return isProbe(f, vip) })
+			w.until("an announcement of the owner's MAC, from that of the stand-in", func(f []byte) bool {
+				m, _ := parse(f)
+				return gratuitous(f, vip) && m.from == hw(absentMAC) && MAC(f[6:]) == hw(ourMAC)
+			})
+		})
+	}
+}

@@ -1,45 +1,40 @@
 package layer2
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
 	"time"
 )
 
-const (
-	// suspectRequests is how many requests a suspect must leave unanswered to be silent. It is the number for a Question.
-	suspectRequests = doubtProbes
-
-	// suspectInterval is the time between two of these. All fit into the 90 ms that gossip needs to give a member up, with a margin:
-	// after that, all nodes are busy. It can be much shorter than probeInterval, because a kernel answers within a millisecond, also
-	// while its processes hang.
-	suspectInterval = 12 * time.Millisecond
-
-	// maxWitnesses is how many neighbors are asked with each request. Their answers show that the link has worked for it.
-	maxWitnesses = 2
-)
+// maxWitnesses is how many neighbors are asked with each request. Their answers show that the link has worked for it.
+const maxWitnesses = 2
 
 // suspect is a port's state of another node that may have failed.
 type suspect struct {
 	Suspect
 	asked, next time.Time // the last request, zero if it does not count, and the next one
 	unanswered  int       // requests for which the link has worked
-	heard       bool      // it has given a sign of life, and is no longer asked
+	fruitless   int       // requests in a row that did not count; further ones are sent slowly
+	answers     bool      // it has answered the last request, so the next one needs no witnesses
 }
 
 // suspects are those of a port, by their MACs. The port's lock guards them.
 type suspects map[MAC]*suspect
 
-func (s *suspect) silent() bool { return !s.heard && s.unanswered >= suspectRequests }
+func (s *suspect) silent() bool {
+	return s.unanswered >= suspectRequests || s.unanswered > 0 && len(s.Addresses()) == 0
+}
 
-// Watch replaces the nodes that are asked for a sign of life. Each is asked until it gives one. Changed is signaled when one becomes
-// silent.
+// Watch replaces the nodes that are asked for a sign of life. Changed is signaled when Silent may return something new.
 func (a *Announcer) Watch(all map[Neighbor]Suspect) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, p := range a.ports { // a port that is opened later knows too little about its link
+	if maps.Equal(all, a.suspects) {
+		return
+	}
+	a.suspects = all
+	for _, p := range a.ports {
 		p.setSuspects(all)
 	}
 }
@@ -72,6 +67,9 @@ func (p *port) listSilent(out map[Neighbor]bool) {
 
 // setSuspects replaces the port's suspects by those on its link.
 func (p *port) setSuspects(all map[Neighbor]Suspect) {
+	if len(all) > 0 {
+		p.pollNeighbors(make([]byte, 0, maxFrameLen)) // what has arrived until now is no sign of life
+	}
 	p.mu.Lock()
 	before, known := p.suspects.addresses(), p.suspects
 	p.suspects = suspects{}
@@ -80,7 +78,7 @@ func (p *port) setSuspects(all map[Neighbor]Suspect) {
 			continue
 		}
 		s := known[n.MAC]
-		if s == nil {
+		if s == nil || s.Away != asked.Away {
 			s = &suspect{}
 		}
 		s.Suspect, p.suspects[n.MAC] = asked, s
@@ -89,7 +87,7 @@ func (p *port) setSuspects(all map[Neighbor]Suspect) {
 	p.mu.Unlock()
 	p.listen(now, true, false)
 	p.listen(before, false, false)
-	if len(now) > 0 {
+	if len(all) > 0 {
 		p.wakeSender()
 	}
 }
@@ -102,29 +100,31 @@ func (all suspects) addresses() (out []netip.Addr) {
 	return out
 }
 
-// hear records a sign of life if a message is from a suspect.
-func (all suspects) hear(m message) {
+// hear records a sign of life if a message is from a suspect. It reports whether that one was silent.
+func (all suspects) hear(m message, now time.Time) (news bool) {
 	for mac, s := range all {
-		s.heard = s.heard || m.from == mac || m.claimed == s.Own // a bond can answer with the MAC of a port
+		if m.from == mac || m.claimed == s.Own && s.Own.IsValid() { // a bond can answer with the MAC of a port
+			news = news || s.silent()
+			*s = suspect{Suspect: s.Suspect, answers: true, next: now.Add(askEvery)}
+		}
 	}
+	return news
 }
 
-// byTurn returns the MACs of the suspects that are still asked, in the order in which their requests are due.
+// byTurn returns the MACs of the suspects in the order in which their requests are due.
 func (all suspects) byTurn() []MAC {
-	macs := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(mac MAC) bool { return all[mac].heard })
-	slices.SortFunc(macs, func(x, y MAC) int { return all[x].next.Compare(all[y].next) })
-	return macs
+	return slices.SortedFunc(maps.Keys(all), func(x, y MAC) int { return all[x].next.Compare(all[y].next) })
 }
 
 // askSuspects sends the requests that are due, as far as the rate limit allows, and returns the time until the next ones. The
 // neighbors' answers must have just been read. It uses the buffer b for frames.
 func (p *port) askSuspects(b []byte) (wait time.Duration) {
 	var ask []host
-	now, silenced := time.Now(), false
+	now, silenced, inDoubt := time.Now(), false, false
 	wait = forever
 	p.mu.Lock()
 	p.recordRun(now)
-	witnesses := p.suspects.witnesses(p.neighbors.known)
+	witnesses := p.witnessesOf(p.suspects)
 	spare := p.queue.spare(now) - len(witnesses)
 	for _, mac := range p.suspects.byTurn() {
 		s := p.suspects[mac]
@@ -133,17 +133,19 @@ func (p *port) askSuspects(b []byte) (wait time.Duration) {
 				wait = min(wait, p.queue.interval)
 				break
 			}
-			// The answer may be among unread frames.
-			counts := !s.asked.IsZero() && p.neighbors.heard.After(s.asked) && !p.backlog()
-			silenced = s.ask(counts, now) || silenced
+			inDoubt = inDoubt || !s.answers
+			missed := p.missed(s) && !p.backlog() // the answer may be among unread frames
+			silenced = s.ask(missed, now) || silenced
 			for _, addr := range s.Addresses() {
 				ask = append(ask, host{addr: addr, mac: mac})
 			}
 		}
 		wait = min(wait, s.next.Sub(now))
 	}
-	if len(ask) > 0 {
+	if inDoubt {
 		ask = append(ask, witnesses...)
+	}
+	if len(ask) > 0 {
 		p.queue.spend(now, len(ask))
 	}
 	p.mu.Unlock()
@@ -160,23 +162,17 @@ func (p *port) askSuspects(b []byte) (wait time.Duration) {
 	return wait
 }
 
-// witnesses returns the most useful neighbors that are no suspects.
-func (all suspects) witnesses(neighbors []host) []host {
-	others := slices.DeleteFunc(slices.Clone(neighbors), func(h host) bool { return all[h.mac] != nil })
-	slices.SortFunc(others, func(x, y host) int { return cmp.Or(cmp.Compare(y.kind, x.kind), y.heard.Compare(x.heard)) })
-	return others[:min(len(others), maxWitnesses)]
-}
-
 // ask records a request, and whether the one before counts as unanswered. It reports whether the suspect has become silent.
 func (s *suspect) ask(lastCounts bool, now time.Time) (silenced bool) {
-	if lastCounts {
-		s.unanswered++
+	was := s.silent()
+	if s.fruitless++; lastCounts {
+		s.unanswered, s.fruitless = s.unanswered+1, 0
 	}
-	s.asked, s.next = now, now.Add(suspectInterval)
-	if s.silent() {
-		s.next = now.Add(probeInterval)
+	s.asked, s.next, s.answers = now, now.Add(suspectInterval), false
+	if s.silent() || s.fruitless > 2*suspectRequests {
+		s.next = now.Add(askEvery)
 	}
-	return lastCounts && s.unanswered == suspectRequests
+	return s.silent() && !was
 }
 
 // restart forgets the unanswered requests.

@@ -65,14 +65,16 @@ type Interface struct {
 	// ports. In mode balance-alb, the kernel selects a port for each ARP reply and writes the port's MAC into it.
 	PortMACs []MAC
 
-	// Silent: no other host answers on the link any more, although the node sends requests. Either this node is cut
-	// off, or all others are.
-	Silent bool
+	Link LinkState
+
+	// Secondary: the node's routes prefer another interface for each of its subnets. It announces only if a Scope names it.
+	Secondary bool
 }
 
 // Equal reports whether two interfaces are equal for announcements.
 func (i Interface) Equal(o Interface) bool {
-	return i.Name == o.Name && i.MAC == o.MAC && i.ARP == o.ARP && i.NDP == o.NDP && i.Silent == o.Silent && i.IPv4 == o.IPv4 && i.IPv6 == o.IPv6 &&
+	return i.Name == o.Name && i.MAC == o.MAC && i.ARP == o.ARP && i.NDP == o.NDP && i.IPv4 == o.IPv4 && i.IPv6 == o.IPv6 &&
+		i.Link == o.Link && i.Secondary == o.Secondary &&
 		slices.Equal(i.Subnets, o.Subnets) && slices.Equal(i.Deprecated, o.Deprecated) && slices.Equal(i.PortMACs, o.PortMACs)
 }
 
@@ -105,16 +107,23 @@ func (i Interface) MACs() []MAC {
 	return append([]MAC{i.MAC}, i.PortMACs...)
 }
 
-// SameLink returns the interface of another node that is on the same link, or nil: it has a subnet in common. Private
-// bridges such as docker0 have the same subnet on each node, but also the same address, which no two hosts on a link have.
-func (i Interface) SameLink(others []Interface) *Interface {
+// SharesLink reports whether an interface of another node is on the same link: it has a subnet in common. Private bridges
+// such as docker0 have the same subnet on each node, but also the same address, which no two hosts on a link have.
+func (i Interface) SharesLink(o Interface) bool {
+	private := o.IPv4.IsValid() && o.IPv4 == i.IPv4 || o.IPv6.IsValid() && o.IPv6 == i.IPv6
+	isCommon := func(s netip.Prefix) bool { return slices.Contains(i.Subnets, s) }
+	return !private && o.MAC != (MAC{}) && slices.ContainsFunc(o.Subnets, isCommon)
+}
+
+// SameLink returns the interface of another node that is on the same link, or nil. Of several, it is the one that the
+// routes of that node prefer.
+func (i Interface) SameLink(others []Interface) (same *Interface) {
 	for at, o := range others {
-		private := o.IPv4.IsValid() && o.IPv4 == i.IPv4 || o.IPv6.IsValid() && o.IPv6 == i.IPv6
-		if !private && o.MAC != (MAC{}) && slices.ContainsFunc(o.Subnets, func(s netip.Prefix) bool { return slices.Contains(i.Subnets, s) }) {
-			return &others[at]
+		if (same == nil || same.Secondary && !o.Secondary) && i.SharesLink(o) {
+			same = &others[at]
 		}
 	}
-	return nil
+	return same
 }
 
 // mostPortMACs is the maximum number of ports that other members learn. Bonds usually have two ports, rarely more than
@@ -160,7 +169,7 @@ func (i *Interface) ReadDetails(b []byte) {
 
 // Scope says on which interfaces an address is announced, and how. The zero Scope means on none.
 type Scope struct {
-	// BySubnet: on each interface with a subnet that contains the address.
+	// BySubnet: on each interface with a subnet that contains the address, except for secondary ones.
 	BySubnet bool
 	// Interfaces are additional interfaces, regardless of their subnets: names or patterns (see config.MatchInterface).
 	Interfaces []string
@@ -190,7 +199,7 @@ func (s Scope) Includes(i Interface, addr netip.Addr) bool {
 	if slices.ContainsFunc(s.Interfaces, func(pattern string) bool { return config.MatchInterface(pattern, i.Name) }) {
 		return true
 	}
-	return s.BySubnet && i.HasSubnetOf(addr)
+	return s.BySubnet && !i.Secondary && i.HasSubnetOf(addr)
 }
 
 // IsStandIn reports whether this node answers for an absent one.

@@ -92,7 +92,7 @@ type Health struct {
 	Interfaces []Interface
 
 	// Held are addresses that the member owns or stands in for, but does not use, because another host had them first;
-	// sorted. A new owner must probe the link before it uses one of them.
+	// sorted. Only earlier builds read this, which do not know election.Claim.Checked.
 	Held []netip.Addr
 
 	// Misplaced are addresses that the member owns, and that a better owner is to take because that breaks nothing; sorted.

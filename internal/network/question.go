@@ -1,6 +1,9 @@
 package network
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 // Question asks which host on a link answers for an address that this node does not announce.
 type Question struct {
@@ -51,16 +54,18 @@ type Neighbor struct {
 	MAC       MAC    // of the other one
 }
 
-// Suspect says for which addresses to ask a Neighbor that may have failed. Only that node receives the requests.
+// Suspect says for which addresses to ask a Neighbor that may have failed. Only that node receives the requests. Without
+// addresses, it counts as silent as soon as any other host answers.
 type Suspect struct {
-	Own       netip.Addr // the node's own address; its kernel replies
+	Own       netip.Addr // the node's own address, or zero; its kernel replies
 	Announced netip.Addr // the address of a Service, or zero; its speaker replies
+
+	// Away: its speaker is away, and nothing else suggests that it has failed. Its silence counts only while the clients' part
+	// of the link is heard, and if the kernels of nodes are known to answer there.
+	Away bool
 }
 
 // Addresses returns the addresses that are set.
 func (s Suspect) Addresses() []netip.Addr {
-	if !s.Announced.IsValid() {
-		return []netip.Addr{s.Own}
-	}
-	return []netip.Addr{s.Own, s.Announced}
+	return slices.DeleteFunc([]netip.Addr{s.Own, s.Announced}, func(a netip.Addr) bool { return !a.IsValid() })
 }

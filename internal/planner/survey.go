@@ -90,7 +90,7 @@ func (s Scene) Stays(addr netip.Addr, node string) election.Reason {
 // Survey predicts the state of every address with the speakers' own code. The result is sorted by address.
 func Survey(s Scene) []Outlook {
 	p := s.speaker("") // it belongs to no node
-	p.owner.Plan(time.Time{})
+	p.owner.Step(time.Time{}, owner.Facts{})
 
 	steers, peers := map[string]bool{}, map[string][]config.BGPPeer{} // of each member
 	for name, m := range p.Members {

@@ -68,7 +68,7 @@ func TestSurveyPredictsTheOwners(t *testing.T) {
 			now = now.Add(100 * time.Millisecond)
 			for _, m := range scene.Members {
 				speakers[m.Node].Changed(states[m.Node].Update(now))
-				claims := speakers[m.Node].Plan(now).Claims
+				claims := speakers[m.Node].Step(now, owner.Facts{}).Claims
 				for _, other := range speakers {
 					other.SetClaims(claims, now)
 				}

@@ -27,7 +27,7 @@ func TestOtherPortsAreTriedIfOneRefuses(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, l, wish := newFake(1)
 			flows := 0
-			p.connect = func(_ string, targets []Target) (out []Result, _ error) {
+			networkOf(p).connect = func(_ string, targets []Target) (out []Result, _ error) {
 				l.mu.Lock()
 				defer l.mu.Unlock()
 				for _, target := range targets {

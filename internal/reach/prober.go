@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -37,6 +36,9 @@ type Attempt struct {
 	Steered   bool // see Target
 	// Ask: clients on the link ask for the address by ARP or NDP.
 	Ask bool
+	// Absent is the owner of the address while its speaker is away. If the address was reached until then, it is tried in each
+	// round, because nobody else would notice that the node has stopped.
+	Absent string
 	// Request is that of a user who waits for the result, if there is one. The address is then tried at once, and earlier results do not count.
 	Request string
 }
@@ -47,6 +49,8 @@ type Report struct {
 	Reason  v1beta1.AttemptReason
 	Port    uint16 // to which the verdict applies; 0 if none was tried
 	Began   time.Time
+	// Stopped: the address was reached until its owner went away, and now no connection is answered.
+	Stopped bool
 }
 
 const (
@@ -61,8 +65,7 @@ type Prober struct {
 	logger  log.Logger
 	changed chan struct{}
 	wake    chan struct{}
-	connect func(link string, targets []Target) ([]Result, error)
-	ask     func(link string, addr netip.Addr) (network.MAC, error)
+	network Network
 
 	mu       sync.Mutex
 	subjects map[Key]*subject
@@ -83,22 +86,10 @@ type router struct {
 // routerTTL is how long the MAC of a router is used. Redundant routers can swap their addresses.
 const routerTTL = 30 * time.Second
 
-func NewProber(logger log.Logger) *Prober {
-	return &Prober{logger: logger, changed: make(chan struct{}, 1), wake: make(chan struct{}, 1), subjects: map[Key]*subject{}, routers: map[netip.Addr]router{},
-		connect: func(link string, targets []Target) ([]Result, error) {
-			ifi, err := net.InterfaceByName(link)
-			if err != nil {
-				return nil, err
-			}
-			return Connect(ifi, targets)
-		},
-		ask: func(link string, addr netip.Addr) (network.MAC, error) {
-			ifi, err := net.InterfaceByName(link)
-			if err != nil {
-				return network.MAC{}, err
-			}
-			return Ask(ifi, addr)
-		}}
+// NewProber returns a Prober that tries nothing yet.
+func NewProber(n Network, logger log.Logger) *Prober {
+	return &Prober{network: n, logger: logger, changed: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		subjects: map[Key]*subject{}, routers: map[netip.Addr]router{}}
 }
 
 // Changed receives a value when Reports may return something new.
@@ -123,7 +114,11 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 			s.connected.next, s.found.next = now, now
 		}
 		if s.Attempt != a { // the verdict remains until the next one, because most moves change nothing for clients
-			s.Attempt, s.connected.next, s.found.next, s.answering = a, soon, soon, 0
+			s.guarded = a.Absent != "" && (s.guarded && s.Absent == a.Absent || good(s.connected.verdict))
+			s.Attempt, s.connected.next, s.found.next, s.answering, s.unanswered = a, soon, soon, 0, 0
+			if s.guarded {
+				s.connected.next = now
+			}
 		}
 	}
 	idle.Notify(p.wake)
@@ -212,11 +207,11 @@ func (p *Prober) round(now time.Time) {
 	p.log(errors.Join(p.tryConnections(trials, now), p.askAll(addrs)))
 }
 
-// mostUrgent returns at most perSecond of the subjects that are due. Those for which a user waits come first. Among
-// these, doubts are resolved before other addresses begin, so that results arrive steadily.
+// mostUrgent returns at most perSecond of the subjects that are due. Those for which a user waits come first, and guarded
+// ones. Among these, doubts are resolved before other addresses begin, so that results arrive steadily.
 func (p *Prober) mostUrgent(due []Key, of func(*subject) *history) []Key {
 	rank := func(s *subject) int {
-		if !s.awaited(of(s)) {
+		if !s.awaited(of(s)) && !s.guarded {
 			return 0
 		}
 		return 1 + of(s).contradicted
@@ -294,7 +289,7 @@ func (p *Prober) tryConnections(trials map[link][]trial, now time.Time) (err err
 // connectAll tries targets. If steering gives all flows of one to this node, as with session affinity, they show nothing. Then the
 // owner has to serve them itself.
 func (p *Prober) connectAll(link string, targets []Target) ([]Result, error) {
-	results, err := p.connect(link, targets)
+	results, err := p.network.Connect(link, targets)
 	var again []Target
 	var at []int
 	for i, r := range results {
@@ -306,7 +301,7 @@ func (p *Prober) connectAll(link string, targets []Target) ([]Result, error) {
 	if len(again) == 0 {
 		return results, err
 	}
-	direct, err := p.connect(link, again)
+	direct, err := p.network.Connect(link, again)
 	for i, r := range direct {
 		results[at[i]] = r
 	}
@@ -318,7 +313,7 @@ func (p *Prober) askAll(addrs map[Key]string) error {
 	failures := make(chan error, len(addrs))
 	for k, where := range addrs {
 		go func() {
-			mac, err := p.ask(where, k.Addr)
+			mac, err := p.network.Ask(where, k.Addr)
 			verdict := v1beta1.ResultFound
 			switch {
 			case err != nil:
@@ -341,7 +336,7 @@ func (p *Prober) askAll(addrs map[Key]string) error {
 func (p *Prober) macOf(link string, addr netip.Addr, now time.Time) network.MAC {
 	r := p.routers[addr]
 	if now.Sub(r.at) >= routerTTL {
-		mac, err := p.ask(link, addr)
+		mac, err := p.network.Ask(link, addr)
 		p.log(err)
 		r = router{mac, now}
 		p.routers[addr] = r

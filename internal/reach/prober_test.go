@@ -87,10 +87,24 @@ func (l *fakeLink) ask(_ string, addr netip.Addr) (network.MAC, error) {
 	return network.MAC{2}, nil
 }
 
+// fakeNetwork is a Network whose functions a test can replace.
+type fakeNetwork struct {
+	connect func(string, []Target) ([]Result, error)
+	ask     func(string, netip.Addr) (network.MAC, error)
+}
+
+func (n *fakeNetwork) Connect(link string, targets []Target) ([]Result, error) {
+	return n.connect(link, targets)
+}
+func (n *fakeNetwork) Ask(link string, addr netip.Addr) (network.MAC, error) {
+	return n.ask(link, addr)
+}
+
+func networkOf(p *Prober) *fakeNetwork { return p.network.(*fakeNetwork) }
+
 func newFake(n int) (*Prober, *fakeLink, map[Key]Attempt) {
 	l := &fakeLink{silent: map[netip.Addr]bool{}}
-	p := NewProber(log.NewNopLogger())
-	p.connect, p.ask = l.connect, l.ask
+	p := NewProber(&fakeNetwork{l.connect, l.ask}, log.NewNopLogger())
 	wish, addr := map[Key]Attempt{}, netip.MustParseAddr("192.0.2.1")
 	for i := range n {
 		key := Key{types.NamespacedName{Name: fmt.Sprint("web-", i)}, addr}
@@ -154,8 +168,8 @@ func TestInterfaceThatIsGoneSaysNothingAboutAddresses(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		p.mu.Lock()
-		p.connect = func(string, []Target) ([]Result, error) { return nil, errors.New("no such network interface") }
-		p.ask = func(string, netip.Addr) (network.MAC, error) {
+		networkOf(p).connect = func(string, []Target) ([]Result, error) { return nil, errors.New("no such network interface") }
+		networkOf(p).ask = func(string, netip.Addr) (network.MAC, error) {
 			return network.MAC{}, errors.New("no such network interface")
 		}
 		p.mu.Unlock()
@@ -196,7 +210,7 @@ func TestVerdictCountsOnlyForItsWay(t *testing.T) {
 func TestOwnerServesFlowsThatSteeringBringsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, l, wish := newFake(1)
-		p.connect = func(link string, targets []Target) ([]Result, error) {
+		networkOf(p).connect = func(link string, targets []Target) ([]Result, error) {
 			if targets[0].Steered {
 				return make([]Result, len(targets)), nil
 			}
@@ -212,4 +226,37 @@ func TestOwnerServesFlowsThatSteeringBringsBack(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAbsentOwnerHasStoppedOnlyIfItServedBefore(t *testing.T) {
+	for _, c := range []struct {
+		story                         string
+		absent                        string
+		silentBefore, silentNow, want bool
+	}{
+		{"its containers are killed", "n2", false, true, true},
+		{"only its speaker restarts", "n2", false, false, false},
+		{"a firewall has always dropped the checks", "n2", true, true, false},
+		{"its speaker runs", "", false, true, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, l, wish := newFake(1)
+			key := Key{types.NamespacedName{Name: "web-0"}, netip.MustParseAddr("192.0.2.1")}
+			l.silent[key.Addr] = c.silentBefore
+			go p.Run(t.Context())
+			p.Set(wish, time.Minute)
+			time.Sleep(time.Minute)
+
+			l.mu.Lock()
+			l.silent[key.Addr] = c.silentNow
+			l.mu.Unlock()
+			attempt := wish[key]
+			attempt.Absent = c.absent
+			p.Set(map[Key]Attempt{key: attempt}, time.Minute)
+			time.Sleep(3 * time.Second)
+			if got := p.Reports()[key].Stopped; got != c.want {
+				t.Errorf("%s: it counts as stopped: %t", c.story, got)
+			}
+		})
+	}
 }

@@ -57,11 +57,11 @@ func TestRequestedAddressesAreTriedFirst(t *testing.T) {
 func TestResultsArriveSteadilyIfNothingAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, l, wish := newFake(250)
-		p.connect = func(link string, targets []Target) ([]Result, error) {
+		networkOf(p).connect = func(link string, targets []Target) ([]Result, error) {
 			time.Sleep(patience[2])
 			return l.connect(link, targets)
 		}
-		p.ask = func(string, netip.Addr) (network.MAC, error) {
+		networkOf(p).ask = func(string, netip.Addr) (network.MAC, error) {
 			time.Sleep(patience[2])
 			return network.MAC{}, nil
 		}
@@ -85,7 +85,7 @@ func TestResultsArriveSteadilyIfNothingAnswers(t *testing.T) {
 func TestRequestIsAnsweredIfTheRouterSendsAllConnectionsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, _, wish := newFake(1)
-		p.connect = func(_ string, targets []Target) ([]Result, error) { return make([]Result, len(targets)), nil }
+		networkOf(p).connect = func(_ string, targets []Target) ([]Result, error) { return make([]Result, len(targets)), nil }
 		go p.Run(t.Context())
 		wish, keys := requested(wish, 1)
 		p.Set(wish, time.Second)

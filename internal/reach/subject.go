@@ -13,7 +13,12 @@ type subject struct {
 	returned         bool   // all connections of the last attempt came back to this node, see Result
 	answering        uint16 // the port that has answered last, and is tried first; 0 for none
 	port             uint16 // to which the verdict of connected applies
+	guarded          bool   // see Attempt.Absent
+	unanswered       int    // attempts in a row in which no connection was answered, while it was guarded
 }
+
+// toStop is how many such attempts show that an absent owner has stopped. A pod that was replaced is known by then.
+const toStop = 2
 
 // connections and questions select a history of a subject.
 func connections(s *subject) *history { return &s.connected }
@@ -27,6 +32,13 @@ func (s *subject) addConnections(port uint16, r Result, now time.Time) {
 	verdict, before := verdictOf(r), s.connected.verdict
 	s.returned = r == Result{}
 	s.connected.add(verdict, now)
+	s.guarded = s.guarded || s.Absent != "" && r.Answered > 0
+	if s.unanswered++; !s.guarded || r.Answered > 0 || s.returned {
+		s.unanswered = 0
+	}
+	if s.guarded && s.unanswered < toStop {
+		s.connected.next = now
+	}
 	if s.connected.verdict == verdict || s.connected.verdict != before {
 		s.port = port
 	}
@@ -44,9 +56,15 @@ func (s *subject) inconclusive() bool {
 	return s.connected.verdict == v1beta1.ResultRefused && s.Ports.Left
 }
 
-// report returns the verdict of both histories. If no host answers ARP or NDP requests for the address, clients cannot
-// connect, whatever the TCP connections to its owner show.
 func (s *subject) report() Report {
+	r := s.verdict()
+	r.Stopped = s.guarded && s.unanswered >= toStop
+	return r
+}
+
+// verdict returns the verdict of both histories. If no host answers ARP or NDP requests for the address, clients cannot
+// connect, whatever the TCP connections to its owner show.
+func (s *subject) verdict() Report {
 	switch {
 	case !s.Ports.Any() || s.found.verdict == v1beta1.ResultNotFound || s.Ask && s.awaited(&s.found):
 		return Report{Verdict: s.found.verdict, Port: s.Ports.TCP[0], Began: s.found.since}
@@ -54,9 +72,9 @@ func (s *subject) report() Report {
 		// If the router uses only one path, further attempts show no more. This replaces an earlier verdict in the API.
 		return Report{Verdict: v1beta1.ResultSkipped, Reason: v1beta1.AttemptReturned}
 	case s.connected.verdict == stalled:
-		return Report{v1beta1.ResultReached, v1beta1.AttemptRouterDrops, s.port, s.connected.since}
+		return Report{Verdict: v1beta1.ResultReached, Reason: v1beta1.AttemptRouterDrops, Port: s.port, Began: s.connected.since}
 	case s.inconclusive():
-		return Report{v1beta1.ResultFound, v1beta1.AttemptPortsLeft, s.port, s.connected.since}
+		return Report{Verdict: v1beta1.ResultFound, Reason: v1beta1.AttemptPortsLeft, Port: s.port, Began: s.connected.since}
 	}
 	return Report{Verdict: s.connected.verdict, Port: s.port, Began: s.connected.since}
 }

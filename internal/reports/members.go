@@ -38,8 +38,12 @@ func (r Speakers) Members(all []*v1beta1.Speaker) (out []network.Member) {
 			Unheard: len(sp.Status.Sessions) > 0 && !sp.Status.Observing && !hasSession,
 		}}
 		for _, i := range sp.Status.Interfaces {
+			link := network.LinkWorks
+			if i.Silent {
+				link = network.LinkSilent
+			}
 			m.Health.Interfaces = append(m.Health.Interfaces, network.Interface{
-				Name: i.Name, MAC: network.ParseMAC(i.MAC), ARP: i.ARP, NDP: i.NDP, Silent: i.Silent, Subnets: Subnets(i),
+				Name: i.Name, MAC: network.ParseMAC(i.MAC), ARP: i.ARP, NDP: i.NDP, Link: link, Subnets: Subnets(i),
 			})
 		}
 		out = append(out, m)

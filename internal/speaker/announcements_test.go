@@ -144,7 +144,7 @@ func (s *shared) decide(now time.Time) map[netip.Addr]struct{} {
 	s.updateState(now)
 	s.routes.Update(now)
 	out := s.routes.TakeUnreported()
-	for _, addr := range s.owner.Plan(now).Decided {
+	for _, addr := range s.owner.Step(now, owner.Facts{}).Decided {
 		out[addr] = struct{}{}
 	}
 	return out

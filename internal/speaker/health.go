@@ -9,7 +9,7 @@ import (
 )
 
 // publishHealth publishes the interfaces and the health of this node in the ring. It must only be called after this node has joined,
-// because others may withdraw addresses because of it. While this node looks for its peers again, the last health stays valid.
+// because others may withdraw addresses because of it.
 func (l *Loop) publishHealth() {
 	self, known := l.state.Nodes[l.node]
 	switch {

@@ -16,6 +16,7 @@ import (
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/layer2"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/problem"
 )
@@ -24,7 +25,7 @@ import (
 type Layer2 interface {
 	Use(interfaces []string)
 	FollowRouters(bool)
-	SetPeers([]layer2.MAC)
+	SetPeers([]layer2.Interface)
 	Interfaces() []layer2.Interface
 	Attached() []string // also the interfaces without carrier, but no ports of bridges or bonds
 	Conflicts() []layer2.Conflict
@@ -39,8 +40,8 @@ type Layer2 interface {
 	// Watch replaces the nodes that are asked for a sign of life. Silent returns those that give none.
 	Watch(map[layer2.Neighbor]layer2.Suspect)
 	Silent() map[layer2.Neighbor]bool
-	// Heard returns when another host was last heard on the link of an interface; the zero time for never.
-	Heard(ifname string) time.Time
+	// TakeChecked returns the addresses that were found free since the last call.
+	TakeChecked() []netip.Addr
 	// SetMinority sets whether this node sees no more than half of the cluster. Then it gives up addresses that other nodes claim on the link.
 	SetMinority(bool)
 
@@ -57,16 +58,12 @@ type layer2Part struct {
 	metrics *metrics
 	stale   bool // the interfaces, or other hosts there, may have changed
 
-	standsFor map[string]int           // the number of addresses for which this node stands in, by their owner
-	rivals    []layer2.Conflict        // other hosts that use addresses of this node; see recordConflicts
-	held      map[netip.Addr]time.Time // when another host last had one of these addresses first, see updateHeld
+	standsFor map[string]int    // the number of addresses for which this node stands in, by their owner
+	rivals    []layer2.Conflict // other hosts that use addresses of this node; see recordConflicts
 }
 
 func newLayer2(base basePart, reg prometheus.Registerer) *layer2Part {
-	l := &layer2Part{basePart: base, metrics: newMetrics(reg), stale: true,
-		standsFor: map[string]int{}, held: map[netip.Addr]time.Time{}}
-	l.owner.Heard = func(ifname string) time.Time { return l.announcer.Heard(ifname) }
-	return l
+	return &layer2Part{basePart: base, metrics: newMetrics(reg), stale: true, standsFor: map[string]int{}}
 }
 
 func (l *layer2Part) wakeup() (<-chan struct{}, func()) {
@@ -107,12 +104,12 @@ func (l *layer2Part) update(c *changes) time.Time {
 		l.announcer.Remind()
 	}
 	if c.ring {
-		l.announcer.SetPeers(macs(c.members, l.node))
+		l.announcer.SetPeers(interfacesOfOthers(c.members, l.node))
 	}
-	l.owner.SetAnswers(l.announcer.Answers())
-	l.owner.SetSuspected(l.ring.Suspected())
-	l.owner.SetSilent(l.announcer.Silent())
-	p := l.owner.Plan(c.now)
+	p := l.owner.Step(c.now, owner.Facts{
+		Answers: l.announcer.Answers(), Silent: l.announcer.Silent(), Checked: l.announcer.TakeChecked(), Conflicts: l.announcer.Conflicts(),
+		Suspected: l.ring.Suspected(), Stopped: l.published.stopped,
+	})
 	c.steering = c.steering || p.Dead
 	for _, addr := range p.Decided {
 		c.announced[addr] = struct{}{}
@@ -124,14 +121,13 @@ func (l *layer2Part) update(c *changes) time.Time {
 }
 
 func (l *layer2Part) renewHealth(h *gossip.Health) {
-	l.updateHeld(time.Now())
 	h.Interfaces, h.Held = l.published.links.interfaces, l.heldByOthers()
 }
 
 func (l *layer2Part) addStatus(s *v1beta1.SpeakerStatus) {
 	interfaces, conflicts := l.published.links.interfaces, l.published.conflicts
 	for _, i := range interfaces[:min(len(interfaces), mostInterfaces)] {
-		one := v1beta1.SpeakerInterface{Name: i.Name, MAC: i.MAC.String(), ARP: i.ARP, NDP: i.NDP, Silent: i.Silent}
+		one := v1beta1.SpeakerInterface{Name: i.Name, MAC: i.MAC.String(), ARP: i.ARP, NDP: i.NDP, Silent: i.Link.Failed()}
 		for _, subnet := range i.Subnets {
 			one.Subnets = append(one.Subnets, subnet.String())
 		}
@@ -157,6 +153,9 @@ func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 		l.announcer.Set(l.owner.Announced())
 		changed.moved = true
 	}
+	if p.ClaimsBack {
+		l.announcer.Remind()
+	}
 	if len(p.Claims) > 0 {
 		l.ring.Claim(p.Claims)
 	}
@@ -166,9 +165,7 @@ func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 	if p.Asks {
 		l.announcer.Ask(p.Questions)
 	}
-	if p.Watches {
-		l.announcer.Watch(p.Suspects)
-	}
+	l.announcer.Watch(p.Suspects)
 	for _, c := range p.Changes {
 		changed.steering = changed.steering || c.Old.Owner != c.New.Owner
 		if !l.observes {
@@ -210,48 +207,40 @@ func namedInterfaces(c *config.Config) (out []string) {
 	return slices.Compact(out)
 }
 
-// foundFree is how long the driver may take to find out whether another host still has an address.
-const foundFree = 5 * time.Second
-
-// updateHeld updates which addresses this node does not use because of a conflict, or lost before the conflict was resolved.
-func (l *layer2Part) updateHeld(now time.Time) {
-	maps.DeleteFunc(l.held, func(addr netip.Addr, at time.Time) bool {
-		return now.Sub(at) >= owner.UnheldTime || now.Sub(at) >= foundFree && l.owner.Decision(addr).Owner == l.node
-	})
+// heldByOthers returns the addresses that other hosts had first.
+func (l *layer2Part) heldByOthers() (out []netip.Addr) {
 	for _, c := range l.rivals {
 		if c.Held {
-			l.held[c.Addr] = now
+			out = append(out, c.Addr)
 		}
 	}
-}
-
-// heldByOthers returns the addresses that other hosts had first, also those of lost nodes. The next owner must know of them.
-func (l *layer2Part) heldByOthers() []netip.Addr {
-	out := slices.AppendSeq(l.owner.HeldByGone(), maps.Keys(l.held))
-	slices.SortFunc(out, netip.Addr.Compare)
 	return slices.Compact(out)
 }
 
-// macs returns the MACs of all other members. They may announce the same addresses as this node, for example
-// during a move.
-func macs(members []gossip.Member, self string) (out []layer2.MAC) {
+func interfacesOfOthers(members []gossip.Member, self string) (out []layer2.Interface) {
 	for _, m := range members {
 		if m.Node == self {
 			continue
 		}
 		for _, i := range m.Health.Interfaces {
-			out = append(out, i.MACs()...)
+			if m.Away && i.Link == network.LinkRouted { // it would not report the loss of its gateway
+				i.Link = network.LinkWorks
+			}
+			out = append(out, i)
 		}
 	}
 	return out
 }
 
-// silentLinks says on which interfaces no neighbor answers; "" if there are none.
+// silentLinks says on which interfaces the link has failed; "" if there are none.
 func silentLinks(interfaces []gossip.Interface) string {
 	var names []string
 	for _, i := range interfaces {
-		if i.Silent {
+		switch i.Link {
+		case network.LinkSilent:
 			names = append(names, i.Name)
+		case network.LinkIsland:
+			names = append(names, i.Name+" (beyond the uplink of its switch)")
 		}
 	}
 	if len(names) == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/go-kit/log/level"
 
 	"heraldlb.io/herald/internal/bgp"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/steering"
@@ -24,7 +25,8 @@ func (l *Loop) leave() {
 			own++
 		}
 	}
-	busy := len(l.owner.Announced()) > 0 && len(l.ring.Members()) > 1
+	hasPeers := len(l.ring.Members()) > 1
+	busy := len(l.owner.Announced()) > 0 && hasPeers
 	l.reportStatus()
 	l.readCluster() // the Node may just have been cordoned
 	if l.state.Nodes[l.node].Restarts() {
@@ -33,9 +35,12 @@ func (l *Loop) leave() {
 		l.setHealth(h)
 		if busy {
 			level.Info(l.logger).Log("msg", "restarting: this node keeps its addresses, and other nodes answer for it", "addresses", own, "node", l.node)
-			time.Sleep(owner.StandInTime)
+			l.awaitStandIn()
 		}
 		l.leaveParts(bgp.Restart)
+		if hasPeers && l.ending() == steering.Shutdown {
+			l.reportShutdown()
+		}
 		return
 	}
 	l.announcer.Quiesce()
@@ -49,6 +54,27 @@ func (l *Loop) leave() {
 		l.handOver()
 	}
 	l.leaveParts(bgp.Drain)
+}
+
+// awaitStandIn waits until other nodes answer for this one, or until it is known to shut down.
+func (l *Loop) awaitStandIn() {
+	ctx, cancel := context.WithTimeout(context.Background(), cluster.NewsTime)
+	defer cancel()
+	go func() {
+		if l.ending() == steering.Shutdown {
+			cancel()
+		}
+	}()
+	<-ctx.Done()
+}
+
+// reportShutdown makes other nodes take the addresses. The pods stop too, but the kernel may answer for a long time.
+func (l *Loop) reportShutdown() {
+	level.Info(l.logger).Log("msg", "this node shuts down: other nodes take its addresses", "node", l.node)
+	h := l.health
+	h.Restarting, h.Draining = false, true
+	l.setHealth(h)
+	time.Sleep(cluster.NewsTime)
 }
 
 func (l *Loop) leaveParts(d bgp.Departure) {
@@ -69,13 +95,13 @@ func (l *Loop) handOver() {
 	}
 }
 
-// SteerUntil sets how a loop that stops finds out whether the rules are removed after it. It must be called before Run.
-func (l *Loop) SteerUntil(ends func() bool) { l.steeringEnds = ends }
+// EndsBy sets how a loop that stops finds out why. It must be called before Run. ending may be called several times at once.
+func (l *Loop) EndsBy(ending func() steering.Ending) { l.ending = ending }
 
 // reportEndOfSteering tells the other nodes if the rules are about to be removed. Otherwise, they would go on to send
 // packets to this node, and it would reset the connections that it does not know.
 func (l *Loop) reportEndOfSteering() {
-	if l.steeringEnds != nil && l.steeringEnds() {
+	if l.ending() == steering.Removal {
 		l.rulesEnd = true
 		l.setHealth(l.health)
 		time.Sleep(steering.Settling) // until they have changed their rules

@@ -14,6 +14,7 @@ import (
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/planner/owner"
+	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/watchdog"
 )
 
@@ -26,8 +27,8 @@ type Loop struct {
 	health  gossip.Health // as last published
 	// ringUnread is set if the members may have changed since they were last read. Without it, each change of a
 	// Service would cost a comparison of all members.
-	ringUnread   bool
-	steeringEnds func() bool // see SteerUntil; nil for never
+	ringUnread bool
+	ending     func() steering.Ending // see EndsBy
 
 	parts   []part
 	wakeups *wakeups // nil until the first wait
@@ -118,9 +119,9 @@ func (l *Loop) read() *changes {
 	notReady := l.ring.Ready()
 	l.owner.SetClaims(l.ring.TakeClaims(), c.now)
 	l.updateHold(c.now, l.started || notReady == nil, l.proven(c.now))
-	if notReady == nil {
+	if notReady == nil || l.started {
 		l.publishHealth()
-	} else if !l.started {
+	} else {
 		l.setReady(fmt.Errorf("announce: not announcing until the gossip cluster is joined: %w", notReady))
 	}
 	c.joined, c.proven = l.started, l.proven(c.now)

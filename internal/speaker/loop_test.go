@@ -24,6 +24,7 @@ import (
 	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/gossip"
+	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/layer2"
@@ -95,7 +96,7 @@ func (r *fakeRing) TakeClaims() []gossip.Claim {
 func (r *fakeRing) hear(node, addr string) {
 	r.mu.Lock()
 	a := netip.MustParseAddr(addr)
-	r.claims[a] = gossip.Claim{Addr: a, Node: node, Epoch: r.claims[a].Epoch + 2}
+	r.claims[a] = gossip.Claim{Addr: a, Node: node, Epoch: r.claims[a].Epoch + 2, Checked: true}
 	r.heard = append(r.heard, r.claims[a])
 	r.mu.Unlock()
 	r.changed <- struct{}{}
@@ -127,9 +128,9 @@ type fakeDriver struct {
 	conflicts []layer2.Conflict
 	kernel    []layer2.KernelAddress
 	fault     error
-	strict    []layer2.Interface // have strict reverse path filters, and replies leave by wan0
-	asked     []layer2.Question  // nobody answers
-	heard     time.Time
+	strict    []layer2.Interface                 // have strict reverse path filters, and replies leave by wan0
+	asked     []layer2.Question                  // nobody answers
+	suspects  map[layer2.Neighbor]layer2.Suspect // only those answer that are away
 	minority  bool
 	changed   chan struct{}
 }
@@ -138,10 +139,7 @@ func (d *fakeDriver) Ask(q []layer2.Question) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.asked = q
-	select {
-	case d.changed <- struct{}{}:
-	default:
-	}
+	idle.Notify(d.changed)
 }
 func (d *fakeDriver) Answers() map[netip.Addr]layer2.Answer {
 	d.mu.Lock()
@@ -152,10 +150,21 @@ func (d *fakeDriver) Answers() map[netip.Addr]layer2.Answer {
 	}
 	return out
 }
-func (d *fakeDriver) Watch(map[layer2.Neighbor]layer2.Suspect) {}
-func (d *fakeDriver) Silent() map[layer2.Neighbor]bool         { return nil }
-func (d *fakeDriver) Heard(string) time.Time                   { d.mu.Lock(); defer d.mu.Unlock(); return d.heard }
-func (d *fakeDriver) SetMinority(on bool)                      { d.mu.Lock(); defer d.mu.Unlock(); d.minority = on }
+func (d *fakeDriver) Watch(all map[layer2.Neighbor]layer2.Suspect) {
+	if !maps.Equal(all, d.suspects) {
+		d.suspects = all
+		idle.Notify(d.changed)
+	}
+}
+func (d *fakeDriver) Silent() map[layer2.Neighbor]bool {
+	out := map[layer2.Neighbor]bool{}
+	for n, s := range d.suspects {
+		out[n] = !s.Away
+	}
+	return out
+}
+func (d *fakeDriver) TakeChecked() []netip.Addr { return nil }
+func (d *fakeDriver) SetMinority(on bool)       { d.mu.Lock(); defer d.mu.Unlock(); d.minority = on }
 
 func (d *fakeDriver) carrier(on bool) {
 	d.mu.Lock()
@@ -189,10 +198,13 @@ func (d *fakeDriver) Set(announced map[netip.Addr]layer2.Scope) {
 	d.applied++
 	d.announced = maps.Clone(announced)
 }
-func (d *fakeDriver) SetPeers(macs []layer2.MAC) {
+func (d *fakeDriver) SetPeers(interfaces []layer2.Interface) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.peers = macs
+	d.peers = nil
+	for _, i := range interfaces {
+		d.peers = append(d.peers, i.MACs()...)
+	}
 }
 func (d *fakeDriver) Conflicts() []layer2.Conflict {
 	d.mu.Lock()
@@ -410,7 +422,7 @@ func TestTheLoop(t *testing.T) {
 		answers  time.Duration
 	}{
 		"a speaker that stops on a cordoned node hands over: quiet, answering, then silent":            {true, owner.HandOver},
-		"one that stops on a schedulable node is being restarted: it says so, answers, then is silent": {false, owner.StandInTime},
+		"one that stops on a schedulable node is being restarted: it says so, answers, then is silent": {false, cluster.NewsTime},
 	} {
 		run(name, func(t *testing.T, w *world) {
 			n1 := readyNode("n1", "192.0.2.11")
@@ -487,13 +499,13 @@ func TestTheLoop(t *testing.T) {
 		if w.driver.String() != "192.0.2.100" {
 			t.Fatal("it stopped answering at once")
 		}
-		time.Sleep(owner.StandInTime)
+		time.Sleep(cluster.NewsTime)
 		synctest.Wait()
 		if w.driver.String() != "" {
 			t.Errorf("still answers for %q", w.driver.String())
 		}
 	})
-	run("a node whose interface is back looks for its peers before it takes an address", func(t *testing.T, w *world) {
+	run("a node whose interface is back probes for its address while it looks for its peers", func(t *testing.T, w *world) {
 		w.serve("shop", anywhere("192.0.2.100"))
 		w.ring.become(nil)
 		w.announces("alone", "192.0.2.100")
@@ -501,9 +513,12 @@ func TestTheLoop(t *testing.T) {
 		w.announces("without its interface", "")
 		w.ring.recheck = errors.New("looking")
 		w.driver.carrier(true)
-		w.announces("looking for its peers", "")
-		w.ring.become(nil)
-		w.announces("still alone", "192.0.2.100")
+		w.announces("looking for its peers", "192.0.2.100")
+		if !w.driver.announced[netip.MustParseAddr("192.0.2.100")].Probe {
+			t.Error("it is not probed for")
+		}
+		w.driver.carrier(false)
+		w.announces("without its interface again, and still looking", "")
 	})
 	run("a node whose claim comes back when all nodes are excluded records that nobody announces the address", func(t *testing.T, w *world) {
 		w.serve("shop", anywhere("192.0.2.100"))
@@ -633,7 +648,7 @@ func TestTheLoop(t *testing.T) {
 		w.announces("which stays", "192.0.2.100")
 		w.tells("which stays")
 	})
-	run("members learn which addresses other hosts use, even after this node has lost them", func(t *testing.T, w *world) {
+	run("members learn which addresses other hosts use", func(t *testing.T, w *world) {
 		w.serve("shop", shop)
 		w.ring.become(nil, n2)
 		w.announces("at first", "192.0.2.100")
@@ -654,9 +669,7 @@ func TestTheLoop(t *testing.T) {
 		w.driver.mu.Lock()
 		w.driver.conflicts = nil
 		w.driver.mu.Unlock()
-		held("the Service is gone", 1)
-		time.Sleep(owner.UnheldTime)
-		held("a minute later", 0)
+		held("the Service is gone", 0)
 	})
 	run("the driver knows whether the node sees the majority", func(t *testing.T, w *world) {
 		sees := func(when string, minority bool) {
@@ -695,7 +708,7 @@ func TestTheLoop(t *testing.T) {
 			t.Error("it still answers for a claimed address")
 		}
 	})
-	run("a speaker that looks for its peers accepts claims and makes none", func(t *testing.T, w *world) {
+	run("a speaker that looks for its peers accepts claims, and only replaces owners that are silent on the link", func(t *testing.T, w *world) {
 		w.serve("shop", anywhere("192.0.2.100"))
 		w.serve("mail", anywhere("192.0.2.101"))
 		w.ring.become(nil)
@@ -704,9 +717,10 @@ func TestTheLoop(t *testing.T) {
 		w.ring.hear("n2", "192.0.2.101")
 		w.announces("one is claimed", "192.0.2.100")
 		w.ring.become(errors.New("looking"))
-		w.announces("and the peer is gone again", "192.0.2.100")
+		w.serve("new", anywhere("192.0.2.102"))
+		w.announces("and the peer is gone again", "192.0.2.100 192.0.2.101")
 		w.ring.become(nil)
-		w.announces("and it has looked", "192.0.2.100 192.0.2.101")
+		w.announces("and it has looked", "192.0.2.100 192.0.2.101 192.0.2.102")
 	})
 	run("a node that stops alone does not wait", func(t *testing.T, w *world) {
 		w.ring.become(nil)

@@ -21,6 +21,7 @@ import (
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/planner/routes"
 	"heraldlb.io/herald/internal/planner/serving"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // Ring is the gossip ring as the loop uses it; *gossip.Ring is one.
@@ -100,6 +101,7 @@ func New(c Config) *Loop {
 		cluster:    c.Cluster,
 		gossip:     c.Gossip,
 		ringUnread: true,
+		ending:     func() steering.Ending { return steering.Restart },
 		notReady:   errors.New("announce: the cluster's state has not been read yet"),
 	}
 	base := basePart{s}

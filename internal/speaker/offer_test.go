@@ -68,7 +68,7 @@ func TestNodesAreKnownByAllTheirMACs(t *testing.T) {
 	bond := on("bond0", "192.0.2.0/24")
 	bond.PortMACs = []layer2.MAC{{2, 0, 0, 0, 7, 1}}
 	members := []gossip.Member{alive("n1", on("eth0")), alive("n2", bond)}
-	if got := macs(members, "n1"); !slices.Equal(got, []layer2.MAC{bond.MAC, bond.PortMACs[0]}) {
+	if got := interfacesOfOthers(members, "n1"); len(got) != 1 || !slices.Equal(got[0].MACs(), []layer2.MAC{bond.MAC, bond.PortMACs[0]}) {
 		t.Errorf("peers are known by %v", got)
 	}
 	p := cluster.New("n1")

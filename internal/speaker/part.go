@@ -114,6 +114,9 @@ type published struct {
 	exits   []string         // the interfaces of the default routes
 	ways    []string         // these, and those on which requests arrive
 	dropped network.Families // the kernel drops packets of some clients, or their replies
+
+	// Written by reachPart.
+	stopped []string // see owner.Facts; set by read
 }
 
 // changes is what a step reacts to. The loop fills in the first group, and parts add the rest for later parts.

@@ -85,6 +85,21 @@ func (r *reachPart) wakeup() (<-chan struct{}, func()) {
 	return r.driver.Changed(), func() { r.stale = true }
 }
 
+// read publishes which absent owners have stopped serving.
+func (r *reachPart) read(*changes) {
+	if !r.stale && len(r.published.stopped) == 0 {
+		return
+	}
+	var nodes []string
+	for key, report := range r.driver.Reports() {
+		if a := r.wish[key]; a.Absent != "" && report.Stopped {
+			nodes = append(nodes, a.Absent)
+		}
+	}
+	slices.Sort(nodes)
+	r.published.stopped = slices.Compact(nodes)
+}
+
 func (r *reachPart) addHealth(h *network.Health) { h.Reached = r.served }
 
 func (r *reachPart) update(c *changes) time.Time {

@@ -102,7 +102,7 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		w.ring.become(nil, away)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := driver.tries(); got != "" {
+		if got := driver.tries(); got != "open:80 of 02:00:00:00:00:02, web:80 of 02:00:00:00:00:02" {
 			t.Errorf("n1 stands in for n2, and tries %s", got)
 		}
 		w.ring.become(nil) // n1 is alone, and owns what it can serve

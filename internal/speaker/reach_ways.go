@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/reach"
@@ -19,7 +20,7 @@ import (
 // routedGroups is the number of groups of addresses that are tried through routers.
 const routedGroups = 16
 
-// path is a link that this node shares with another one.
+// path is a link that this node shares with another one. A node whose link has failed has none there, and is no witness.
 type path struct {
 	own, theirs network.Interface
 	witness     bool // this node tries the addresses that the other one announces there all the time
@@ -39,11 +40,12 @@ func (r *reachPart) updatePaths() (changed bool) {
 		}
 		for _, theirs := range m.Health.Interfaces {
 			own := theirs.SameLink(r.published.links.interfaces)
-			if own == nil || theirs.MAC == (network.MAC{}) {
+			if own == nil || own.Link.Failed() || theirs.MAC == (network.MAC{}) {
 				continue
 			}
 			onLink := func(other string) bool {
-				return members[other].Offers() && theirs.SameLink(members[other].Health.Interfaces) != nil
+				i := theirs.SameLink(members[other].Health.Interfaces)
+				return members[other].Offers() && i != nil && !i.Link.Failed()
 			}
 			witness := election.WitnessWhere(name, r.node, maps.Keys(members), onLink)
 			paths[name] = append(paths[name], path{*own, theirs, witness})
@@ -85,10 +87,12 @@ func (r *reachPart) wayTo(addr netip.Addr) (w way, skipped v1beta1.AttemptReason
 		return r.wayToNode(addr)
 	case d.Owner == "":
 		return r.wayThroughRouter(addr)
-	case d.Owner == r.node || d.StandIn == r.node: // a node does not answer its own ARP requests
+	case d.Owner == r.node:
 		return w, v1beta1.AttemptOwner
 	default:
-		return r.wayToOwner(addr, d.Owner)
+		w, skipped = r.wayToOwner(addr, d.Owner)
+		w.Ask = w.Ask && d.StandIn != r.node // a node does not answer its own ARP requests
+		return w, skipped
 	}
 }
 
@@ -104,6 +108,9 @@ func (r *reachPart) wayToOwner(addr netip.Addr, owner string) (w way, skipped v1
 	p := paths[max(0, slices.IndexFunc(paths, func(p path) bool { return subnetWith(p.own, addr).IsValid() }))]
 	w = way{Attempt: attemptOn(p.own, addr), witness: p.witness}
 	w.Via = p.theirs.MAC
+	if r.state.Fate(owner) == cluster.Away {
+		w.Absent = owner
+	}
 	// Steering is known to work only on links on which clients' packets arrive.
 	w.Steered = r.state.AllNodes(addr) && r.state.Members[owner].Health.Steers && r.announcesOn(p.own)
 	w.services, _ = r.state.Divide(owner, addr, r.state.Holders[addr])
@@ -142,7 +149,7 @@ func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.At
 		for _, session := range r.published.sessions {
 			// A daemon on this node is no router for clients, and the node does not answer its own ARP requests.
 			onLink := !session.OnNode && session.Address.Is4() == addr.Is4() && subnetWith(own, session.Address).IsValid()
-			if onLink && own.Address(addr.Is4()).IsValid() {
+			if onLink && !own.Secondary && !own.Link.Failed() && own.Address(addr.Is4()).IsValid() {
 				w = way{attemptOn(own, addr), routed, r.mayWitness(addr)}
 				w.Router, w.Subnet = session.Address, subnetWith(own, session.Address)
 				return w, ""

@@ -376,10 +376,11 @@ func TestNodeReportsWhatHappensToConnectionsThatItDoesNotTranslate(t *testing.T)
 }
 
 func TestSpeakerThatLeavesReportsTheEndOfItsRules(t *testing.T) {
-	for ends, want := range map[bool]network.Rules{false: network.AnsweringRules, true: network.NoRules} {
+	for why, want := range map[steering.Ending]network.Rules{steering.Restart: network.AnsweringRules, steering.Removal: network.NoRules} {
+		ends := why == steering.Removal
 		l := speakingLoop(t, &fakeBGP{}, false)
 		l.SteerBy(&fakeSteering{status: steers})
-		l.SteerUntil(func() bool { return ends })
+		l.EndsBy(func() steering.Ending { return why })
 		l.started = true
 		l.step()
 		if l.leave(); l.health.Rules != want || l.health.Steers == ends {

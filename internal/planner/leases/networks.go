@@ -34,7 +34,7 @@ func networksOf(s *cluster.State, uplinks func() []string) networks {
 // of returns the interfaces of a node that work with IPv4, and meet a condition.
 func (n networks) of(node string, suits func(network.Interface) bool) (out []network.Interface) {
 	for _, i := range n.state.Members[node].Health.Interfaces {
-		if i.ARP && i.IPv4.IsValid() && !i.Silent && suits(i) {
+		if i.ARP && i.IPv4.IsValid() && !i.Link.Failed() && suits(i) {
 			out = append(out, i)
 		}
 	}

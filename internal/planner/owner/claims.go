@@ -9,26 +9,6 @@ import (
 	"heraldlb.io/herald/internal/election"
 )
 
-const (
-	// patience is how long the heir of an address has to claim it before the next one does. All nodes get the same information within a few
-	// tenths of a second. An heir that does not may have lost the API server, and must not leave the address without an owner.
-	patience = 500 * time.Millisecond
-
-	// askPatience replaces patience for an heir that has to probe the link first: with three probes, each with time for an answer.
-	askPatience = time.Second
-
-	// newPatience replaces patience for the first heir of a new address if a later one is worse, such as a node without
-	// pods. The address has no clients yet, and might stay with that node only because the first one was busy.
-	newPatience = 3 * time.Second
-
-	// The first and the longest time for which this node accepts the claim of the other side in a dispute.
-	disputeFirst = time.Second
-	disputeMost  = 64 * time.Second
-
-	// disputeMemory is how long after its end a dispute can continue: the next wait is then twice as long.
-	disputeMemory = 2 * time.Minute
-)
-
 // vacancy is why and since when an address needs a new owner.
 type vacancy struct {
 	since time.Time
@@ -43,11 +23,16 @@ func (p *Planner) opens(a *address) time.Time {
 		return latest(v.since, p.cluster.Offered.At.Add(cluster.Settling/2))
 	}
 	at := latest(v.since, p.cluster.Offered.At.Add(cluster.Settling))
+	if v.why != election.NotAlive { // what this node knows may be from before a partition
+		at = latest(at, p.cluster.LinkSettled(), p.cluster.Reunited.Add(cluster.NewsTime))
+	}
 	switch v.why {
 	case election.ServicePathDown, election.Impaired:
 		return latest(at, v.since.Add(cluster.CommonFault))
-	case election.LinkSilent, election.NoInterface:
-		return latest(at, p.cluster.Linked.At.Add(commonSilence))
+	case election.NotAlive:
+		if !p.joined {
+			return latest(at, p.cluster.LinkSettled())
+		}
 	case election.NotSelected:
 		if _, known := p.cluster.Nodes[a.claim.Node]; !known { // the Node may be read after its member has joined
 			return latest(at, p.cluster.Arrived.At.Add(cluster.Gathering))
@@ -85,10 +70,11 @@ func (p *Planner) turn(a *address, now time.Time) (turn int, next time.Time) {
 func (p *Planner) patienceFor(a *address) (first, others time.Duration) {
 	switch why := a.vacant.why; {
 	case why == election.Unclaimed && p.fieldOf(a).HasWorse():
-		return newPatience, patience
-	case why == election.NotAlive && !p.provenDead(a):
-		// An owner that still answers keeps the address for PartingTime.
-		return cluster.PartingTime + askPatience, askPatience
+		// The address has no clients yet, and might stay with a worse node only because the first one was busy.
+		return cluster.Gathering, patience
+	case why == election.NotAlive && p.fateOfOwner(a) != cluster.Dead && !p.Harmless:
+		// An owner that still answers keeps the address for PartingTime, and each heir needs time to ask the link.
+		return cluster.PartingTime + 2*patience, 2 * patience
 	}
 	return patience, patience
 }
@@ -113,6 +99,7 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 		}
 		a := p.address(c.Addr)
 		a.claim = c
+		p.cluster.HearOf(c.Node)
 		delete(p.resumed, c.Addr)
 		p.dirty[c.Addr] = struct{}{}
 		if len(p.cluster.Holders[c.Addr]) == 0 {
@@ -120,7 +107,8 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 			continue
 		}
 		// A node that sees only a minority must not take an address from an owner that the majority sees.
-		if c.Weak() && c.Node != p.self && known.Node == p.self && a.decision.Owner == p.self {
+		hasServed := known.Node == p.self && a.phase == owning && !now.Before(p.cluster.LinkSettled())
+		if c.Weak() && c.Node != p.self && hasServed {
 			a.contested = true
 		}
 	}
@@ -164,13 +152,19 @@ func (p *Planner) heir(a *address, now time.Time) string {
 	return append([]string{first}, order...)[turn%(len(order)+1)]
 }
 
+// mayAct reports whether this node takes its turn. While it looks for its peers again, it only replaces an owner that is gone,
+// because the link decides that.
+func (p *Planner) mayAct(why election.Reason) bool {
+	return p.joined || p.started && why == election.NotAlive
+}
+
 // mayClaim reports whether this node, whose turn it is, may claim an address now.
 func (p *Planner) mayClaim(a *address, why election.Reason, now time.Time) bool {
-	switch why {
-	case election.Unclaimed:
+	switch {
+	case why == election.Unclaimed:
 		return !now.Before(p.opens(a))
-	case election.LinkSilent, election.NoInterface, election.NotAlive:
-		return p.isProven(a, why, now)
+	case needsEvidence(why):
+		return p.isProven(a, now)
 	}
 	return !why.Optional() || p.cluster.OnGreaterSide()
 }
@@ -178,7 +172,7 @@ func (p *Planner) mayClaim(a *address, why election.Reason, now time.Time) bool 
 // claimFor claims an address for this node, and returns the claim.
 func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) election.Claim {
 	known := a.claim
-	a.claim = known.Next(p.self, p.cluster.OnGreaterSide())
+	a.claim = p.nextClaim(a, p.self)
 	if _, resumed := p.resumed[a.addr]; !resumed && !a.contested {
 		a.placement.loose = why != election.Requested
 	}
@@ -189,7 +183,7 @@ func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) elect
 		a.dispute = nil
 	case known.Node != "" && known.Node != p.self:
 		a.dispute = &dispute{node: known.Node, why: why, wait: disputeFirst}
-		// The wait does not grow if the reason is a dead node: the ring soon informs both sides, and a longer wait would leave its
+		// The wait does not grow if the reason is a dead node: gossip soon informs both sides, and a longer wait would leave its
 		// addresses without an owner.
 		if why != election.NotAlive && before != nil && before.node == known.Node && before.why == why && now.Before(before.until.Add(disputeMemory)) {
 			a.dispute.wait = min(2*before.wait, disputeMost)
@@ -199,18 +193,24 @@ func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) elect
 	return a.claim
 }
 
-// giveBack gives an address back to the other side of a dispute, once this node finds that it cannot serve the address itself. The other
-// node was right, but still accepts the claim of this one. It is the only claim that a node makes for another one.
-func (p *Planner) giveBack(a *address) (election.Claim, bool) {
-	if a.dispute == nil || !p.joined || a.claim.Node != p.self || a.claim.Last() || !a.result.Why.Unfit() {
-		return election.Claim{}, false
+// nextClaim returns the claim that gives an address to a node.
+func (p *Planner) nextClaim(a *address, node string) election.Claim {
+	next := a.claim.Next(node, p.cluster.OnGreaterSideWithout(p.suspected)) // a node that is cut off loses others one by one
+	next.Checked = a.isChecked()
+	return next
+}
+
+// returnsTo returns the other side of a dispute once this node learns from the API server that it may not have the address, and
+// else "". The other node was right, but still accepts the claim of this one.
+func (a *address) returnsTo(s *cluster.State) string {
+	d := a.dispute
+	if d == nil || a.claim.Node != s.Self || a.claim.Last() || !a.result.Why.Unfit() || needsEvidence(a.result.Why) {
+		return ""
 	}
-	if _, there := p.cluster.Members[a.dispute.node]; !there {
-		return election.Claim{}, false
+	if !s.Members[d.node].Offers() {
+		return ""
 	}
-	a.claim = a.claim.Next(a.dispute.node, p.cluster.OnGreaterSide())
-	a.dispute = nil
-	return a.claim, true
+	return d.node
 }
 
 // setWake updates when to decide on an address again although nothing happens.
@@ -227,12 +227,13 @@ func (p *Planner) setWake(a *address, now time.Time) {
 	if a.vacant != nil {
 		_, next := p.turn(a, now)
 		sooner(next)
-		if a.listens {
-			sooner(now.Add(hearInterval))
-		}
-		if parted := p.cluster.Lost.At.Add(cluster.PartingTime); a.question.Addr.IsValid() && parted.After(now) {
+		if parted := p.cluster.Lost.At.Add(cluster.PartingTime); a.phase == asking && parted.After(now) {
 			sooner(parted)
 		}
+	}
+	_, isRequested := p.moves[a.addr]
+	if _, doubts := p.doubting[a]; (doubts || isRequested) && p.cluster.LinkSettled().After(now) {
+		sooner(p.cluster.LinkSettled())
 	}
 	if until := a.placement.hold.until; !until.IsZero() {
 		sooner(until)

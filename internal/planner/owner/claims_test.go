@@ -34,7 +34,7 @@ func threeNodes(t testing.TB) (s *speakers, n1, n2, n3 network.Member) {
 }
 
 func claimOf(node string, epoch uint64) []election.Claim {
-	return []election.Claim{{Addr: vipAddr, Node: node, Epoch: epoch}}
+	return []election.Claim{{Addr: vipAddr, Node: node, Epoch: epoch, Checked: true}}
 }
 
 // A node that has not joined the ring, or looks for its peers again, does not know all claims. It keeps its addresses.

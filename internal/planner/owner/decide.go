@@ -41,7 +41,7 @@ func (d Decision) AnsweredBy(node string) bool {
 	return node != "" && (d.Owner == node || d.StandIn == node)
 }
 
-// address is the record of one address that a Service holds or a node claims. The package comment draws its states.
+// address is the record of one address that a Service holds or a node claims.
 type address struct {
 	addr       netip.Addr
 	claim      election.Claim
@@ -51,44 +51,17 @@ type address struct {
 	result     election.Result
 	decision   Decision
 
-	since time.Time // when the owner changed last; zero before there was one
-	inUse bool      // the address was announced before that, see announced
-	// unheard is set while the owner's link is silent, if it has been so since the owner probed it. That time proves nothing.
-	unheard bool
+	phase  phase
+	lapsed bool // it has been unused since it last had an owner, so claim.Checked is outdated
 
 	vacant    *vacancy         // nil if the address needs no new owner
 	question  network.Question // to be answered by the link before this node claims the address; zero for none
-	listens   bool             // this node claims the address as soon as it hears another host on the link
 	dispute   *dispute
 	contested bool // another node has claimed the address from this one, which may claim it back at once
 
 	unheld time.Time // since when no Service holds it; zero if one does
 	wake   time.Time // when to decide again although nothing happens; zero for never
 }
-
-const (
-	// UnheldTime is how long the claim for an address is kept that no Service holds. This node may not have received the Service yet, or it
-	// is deleted and created again.
-	UnheldTime = time.Minute
-
-	// provenTime is how long a node must have owned an address until the others rely on it being announced. The owner probes the link
-	// first, and reports a conflict.
-	provenTime = 500 * time.Millisecond
-
-	// silenceTime is how long it takes at most until the others know that a node does not hear any host on its link.
-	silenceTime = time.Second
-
-	// announcedTime is how long an address still belongs to the cluster after its last announcement: neighbors have it in their caches.
-	announcedTime = 10 * time.Second
-
-	// StandInTime is how long a speaker that is being restarted continues to answer after it has reported that. Its peers get the report
-	// within about 0.1 s; the rest is for a ring that is busy or loses packets.
-	StandInTime = 500 * time.Millisecond
-
-	// HandOver is how long a draining node continues to answer for addresses that no other node has claimed yet. In a planned move, two
-	// nodes answer for an address for less than a second.
-	HandOver = 900 * time.Millisecond
-)
 
 // judge updates who owns an address and who could, from its claim and the candidates. It reports whether the owner changed, or why it is to be
 // replaced.
@@ -113,6 +86,9 @@ func (p *Planner) judge(a *address, now time.Time) (changed bool) {
 		default: // the reason changed: the dispute is over, and does not continue if the reason changes back
 			d.until = now
 		}
+	}
+	if a.lapsed && a.result.Why.Unfit() { // such a node goes on until an heir has claimed the address, but does not begin
+		a.result.Owner = ""
 	}
 	p.readReport(a, now)
 	p.spread.Set(a.addr, a.result, a.placement.siblings)
@@ -151,24 +127,23 @@ func (p *Planner) updateVacancy(a *address, now time.Time) {
 func (p *Planner) update(a *address, now time.Time, out *Plan) {
 	c := Change{Old: a.decision}
 	c.Old.Addr = a.addr
-	claimant, question := a.claim.Node, a.question
-	a.question, a.listens = network.Question{}, false
+	question, hasTurn := a.question, false
+	a.question = network.Question{}
+	delete(p.doubting, a)
 	if len(p.cluster.Holders[a.addr]) > 0 {
 		a.unheld = time.Time{}
-		p.elect(a, now, &c, out)
+		hasTurn = p.elect(a, now, &c, out)
 	} else {
 		c.New = Decision{Addr: a.addr}
 		p.release(a, now, out)
 	}
-	if c.New.AnsweredBy(p.self) && !c.Old.AnsweredBy(p.self) {
-		c.New.Scope.Probe = !p.answers[a.addr].Free && !p.announced(a, claimant, c.Taken, now)
-	}
-	if c.New.Owner != c.Old.Owner {
-		a.inUse, a.since, a.unheard = p.announced(a, claimant, c.Taken, now), now, false
-	}
+	a.phase = p.nextPhase(a, c.New, hasTurn)
+	a.lapsed = a.phase == unused && p.joined || a.lapsed && (c.New.Owner == "" || a.phase == probing)
+	c.New.Scope.Probe = a.phase == probing || a.phase == yielded
 	a.decision, a.contested = c.New, false
-	if a.isNew(now) {
-		a.updateUnheard(p.candidatesOf(a).Candidate(c.New.Owner), now)
+	p.updateChecked(a, out)
+	if a.phase == asking {
+		p.doubting[a] = struct{}{}
 	}
 	if c.New.AnsweredBy(p.self) {
 		p.scopes[a.addr] = c.New.Scope
@@ -186,11 +161,18 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 	}
 }
 
-// elect decides on an address that Services hold.
-func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) {
-	if back, ok := p.giveBack(a); ok {
-		out.Claims = append(out.Claims, back)
+// elect decides on an address that Services hold. It reports whether this node waits for evidence in its turn.
+func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTurn bool) {
+	successor, fault := p.successor(a)
+	to := a.returnsTo(p.cluster)
+	if fault != election.Fit && successor != p.self {
+		to = successor // it may be no witness itself
+	}
+	if to != "" && p.joined {
+		a.claim, a.dispute = p.nextClaim(a, to), nil
+		out.Claims = append(out.Claims, a.claim)
 		p.judge(a, now)
+		p.updateVacancy(a, now)
 	}
 	f := p.fieldOf(a)
 	heir, why := p.heir(a, now), a.result.Why
@@ -201,15 +183,25 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) {
 		a.placement.loose = a.placement.loose && !now.Before(until)
 		delete(p.moves, a.addr) // the request is fulfilled, whatever happens to the address later
 	}
-	if heir != p.self && p.moved(a, f, now) {
+	knowsItsLink := !now.Before(p.cluster.LinkSettled())
+	if heir != p.self && knowsItsLink && p.moved(a, f, now) {
 		heir, why = p.self, election.Requested
 	}
-	take := a.contested && !a.claim.Last() && p.cluster.OnGreaterSide() && p.stays(a, f) == election.Fit // it claims the address back
-	if heir == p.self && p.joined {
-		take = p.mayClaim(a, why, now) || take
+	mayClaimBack := a.contested && p.joined && !a.claim.Last() && p.cluster.OnGreaterSide()
+	take := mayClaimBack && p.stays(a, f) == election.Fit
+	if heir == p.self && p.mayAct(why) {
+		take, hasTurn = p.mayClaim(a, why, now) || take, needsEvidence(why)
 	}
-	if take && p.joined {
+	if successor == p.self && p.mayAct(election.NotAlive) && !take {
+		if take = fault != election.Fit && knowsItsLink; take {
+			why = fault
+		} else {
+			p.doubting[a] = struct{}{}
+		}
+	}
+	if take {
 		c.Taken, c.From = why, a.claim.Node
+		out.ClaimsBack = out.ClaimsBack || a.phase == owning
 		if a.vacant != nil {
 			c.Opened = p.opens(a)
 		}
@@ -218,9 +210,10 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) {
 		a.vacant, heir = nil, ""
 	}
 	c.New = p.decide(a, f, heir)
-	if !p.joined && c.New.Owner == p.self && c.Old.Owner != p.self {
+	if !p.joined && !p.started && c.New.Owner == p.self && c.Old.Owner != p.self {
 		c.New = c.Old // until it has joined
 	}
+	return hasTurn
 }
 
 // decide returns the Decision on an address for the result of judge.
@@ -229,7 +222,7 @@ func (p *Planner) decide(a *address, f *election.Field, heir string) Decision {
 	if d.Owner == "" && !a.result.Open() {
 		d.Last = a.claim.Node
 	}
-	d.StandIn, d.Scope = p.standIn(a, d.Owner)
+	d.StandIn, d.Scope = a.standIn(p.cluster, d.Owner)
 	if d.Owner == p.self && p.self != "" { // a Survey belongs to no node
 		d.Scope = a.electorate.Fact(p.self).Scope
 	}
@@ -250,106 +243,4 @@ func (p *Planner) release(a *address, now time.Time, out *Plan) {
 		out.Forget = append(out.Forget, a.addr)
 	}
 	delete(p.addresses, a.addr)
-}
-
-// standIn returns the node that answers for an address while its owner is away. If it is this node, scope is where and with which MACs it
-// answers. There is no stand-in for an owner whose MAC is not known.
-func (p *Planner) standIn(a *address, owner string) (node string, scope network.Scope) {
-	if !p.cluster.Members[owner].Away {
-		return "", network.Scope{}
-	}
-	absent := a.electorate.Absent(owner)
-	if len(absent) == 0 {
-		return "", network.Scope{}
-	}
-	current := "" // a node only knows of itself that it is the stand-in
-	if a.decision.StandIn == p.self {
-		current = p.self
-	}
-	node, _ = election.StandIn(a.addr, p.cluster.Candidates(a.addr), owner, current)
-	if node != "" && node == p.self {
-		scope = a.electorate.Fact(p.self).Scope
-		scope.Absent = absent
-	}
-	return node, scope
-}
-
-// announced reports whether a node of the cluster announces an address, or did until a moment ago. Then no other host can have the address,
-// and this node can take it over without a probe. claimant is the node that had claimed it before, and taken why this node has claimed it
-// now.
-func (p *Planner) announced(a *address, claimant string, taken election.Reason, now time.Time) bool {
-	last, enough := a.decision.Owner, provenTime
-	if taken == election.LinkSilent { // the owner may not have received an answer to its probe
-		enough += silenceTime
-	}
-	proven := a.inUse || !a.unheard && now.Sub(a.since) >= enough
-	owner, there := p.cluster.Members[last]
-	switch {
-	case p.heldOff(a.addr, claimant) || p.heldOff(a.addr, last):
-		return false
-	case there && !owner.Away:
-		return proven
-	case !p.cluster.SeesMajority(): // another part of the ring may have taken it
-		return false
-	case last != "":
-		return proven
-	case taken == election.NotAlive:
-		return a.inUse
-	case !a.since.IsZero():
-		return a.inUse && now.Sub(a.since) < announcedTime
-	}
-	// This speaker has just started: if another node could stand in for it, that one has answered until now.
-	return !p.started && claimant == p.self && p.wasStoodInFor(a)
-}
-
-// isNew reports whether an address has an owner that may not yet have found it free.
-func (a *address) isNew(now time.Time) bool {
-	return a.decision.Owner != "" && !a.inUse && (a.unheard || now.Sub(a.since) < provenTime+silenceTime)
-}
-
-// updateUnheard notes whether the owner of a new address can hear an answer to its probe.
-func (a *address) updateUnheard(owner *election.Candidate, now time.Time) {
-	silent := owner != nil && owner.LinkSilent
-	if a.unheard && !silent {
-		a.since = now // it probes again
-	}
-	a.unheard = silent
-}
-
-// heldOff reports whether this node, or the last owner of an address, does not use it because of a conflict. If the last owner is this
-// node, the others remember what it reported before its speaker was restarted.
-func (p *Planner) heldOff(addr netip.Addr, last string) bool {
-	if last == p.self {
-		_, held := p.cluster.Held[addr]
-		return held
-	}
-	if g := p.cluster.Gone[last]; g != nil && slices.Contains(g.Health.Held, addr) {
-		return true
-	}
-	return slices.Contains(p.cluster.Members[last].Health.Held, addr) || slices.Contains(p.cluster.Members[p.self].Health.Held, addr)
-}
-
-// HeldByGone returns the addresses that lost nodes and absent speakers did not use because of a conflict, and that no other node has
-// claimed. The others remember them, because a speaker that returns does not.
-func (p *Planner) HeldByGone() (out []netip.Addr) {
-	for _, g := range p.cluster.Gone {
-		out = append(out, g.Health.Held...)
-	}
-	for addr := range p.cluster.Held {
-		if owner := p.cluster.Members[p.claim(addr).Node]; slices.Contains(owner.Health.Held, addr) {
-			out = append(out, addr)
-		}
-	}
-	return slices.DeleteFunc(out, func(addr netip.Addr) bool { return p.cluster.Members[p.claim(addr).Node].Offers() })
-}
-
-// wasStoodInFor reports whether another node could stand in for this one at an address while its speaker was away.
-func (p *Planner) wasStoodInFor(a *address) bool {
-	candidates := p.cluster.Candidates(a.addr)
-	for i := range candidates {
-		candidates[i].Away = candidates[i].Away || candidates[i].Node == p.self
-		candidates[i].Alive = candidates[i].Alive && !candidates[i].LinkSilent
-	}
-	_, ok := election.StandIn(a.addr, candidates, p.self, "")
-	return ok
 }

@@ -36,7 +36,7 @@ func twoNetworks(t *testing.T) (s *speakers, members []network.Member) {
 		addr := netip.AddrFrom4([4]byte{192, 0, 2, byte(100 + i)})
 		s.service(addr.String(), anywhere(addr.String()))
 		s.all(func(p *node) {
-			p.SetClaims([]election.Claim{{Addr: addr, Node: fmt.Sprintf("n%d", i%5+1), Epoch: 3}}, s.now)
+			p.SetClaims([]election.Claim{{Addr: addr, Node: fmt.Sprintf("n%d", i%5+1), Epoch: 3, Checked: true}}, s.now)
 		})
 	}
 	s.agree(t)
@@ -67,7 +67,7 @@ func TestNodeCutOffFromTheRingTakesNothing(t *testing.T) {
 	}
 	// The owners answer. One answer of each is enough.
 	for range 3 {
-		n1.SetAnswers(answered(n1, plan.Questions))
+		n1.facts.Answers = answered(n1, plan.Questions)
 		next := n1.Plan(s.now)
 		if len(next.Claims) > 0 || !next.Asks && len(plan.Questions) != 4 {
 			t.Fatalf("all answer, and n1 claims %v and asks for %d", next.Claims, len(plan.Questions))
@@ -75,7 +75,7 @@ func TestNodeCutOffFromTheRingTakesNothing(t *testing.T) {
 		if next.Asks {
 			plan = next
 		}
-		s.now = s.now.Add(askPatience)
+		s.now = s.now.Add(2 * patience)
 	}
 	if len(plan.Questions) != 4 {
 		t.Errorf("it goes on to ask for %d addresses, want one of each owner", len(plan.Questions))
@@ -89,7 +89,7 @@ func TestNodeCutOffFromTheRingTakesNothing(t *testing.T) {
 				answers[addr] = network.Answer{Free: true}
 			}
 		}
-		n1.SetAnswers(answers)
+		n1.facts.Answers = answers
 		took += len(n1.Plan(s.now).Claims)
 	}
 	if took != 10 {
@@ -140,65 +140,34 @@ func TestMajorityProbesAddressesOfNodeCutOffFromTheRing(t *testing.T) {
 }
 
 // If gossip and addresses use one network, the majority takes the addresses without a probe, which would take time.
-func TestADeadOwnerIsReplacedAtOnce(t *testing.T) {
-	for name, story := range map[string]struct {
-		heard time.Time
-		waits bool
-	}{
-		"the driver never heard a host on the link":                 {time.Time{}, false},
-		"the driver hears other hosts":                              {epoch.Add(time.Minute - 150*time.Millisecond), false},
-		"the driver last heard other hosts when it heard the owner": {epoch.Add(time.Minute - 200*time.Millisecond), true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s, n1, n2, _ := threeNodes(t)
-			s.service("shop", anywhere(vip))
-			s.all(func(p *node) {
-				p.SetClaims(claimOf("n3", 3), s.now)
-				p.Heard = func(string) time.Time { return story.heard }
-			})
-			s.agree(t)
-			s.now = s.now.Add(time.Minute)
-			s.members(n1, n2)
-			heir := s.planners["n1"].Plan(s.now).Changes[0].New.Heir
-			if heir == "" {
-				heir = "n1"
-			}
-			p := s.planners[heir]
-			p.markAll()
-			plan := p.Plan(s.now)
-			if d := p.Decision(vipAddr); plan.Asks || (d.Owner != heir) != story.waits || d.Scope.Probe {
-				t.Fatalf("%s does %+v and decides %+v", heir, plan, d)
-			}
-			if !story.waits {
-				return
-			}
-			// It was the owner that died, not the link.
-			heard := s.now.Add(time.Millisecond)
-			p.Heard = func(string) time.Time { return heard }
-			if wait := plan.Wake.Sub(s.now); wait > hearInterval {
-				t.Errorf("it looks again after %v", wait)
-			}
-			s.now = plan.Wake
-			if plan := p.Plan(s.now); len(plan.Claims) != 1 {
-				t.Errorf("it hears other hosts, and plans %+v", plan)
-			}
-		})
+func TestDeadOwnerIsReplacedAsSoonAsAnotherHostIsHeard(t *testing.T) {
+	s, n1, n2, _ := threeNodes(t)
+	s.service("shop", anywhere(vip))
+	s.all(func(p *node) { p.SetClaims(claimOf("n3", 3), s.now) })
+	s.agree(t)
+	s.now, s.deaf = s.now.Add(time.Minute), true
+	s.all(func(p *node) { p.SetMembers([]network.Member{n1, n2}) })
+	s.agree(t)
+	heir := s.Decision("n1", vip).Heir
+	if heir == "" || len(s.planners[heir].openQuestions()) > 0 {
+		t.Fatalf("the heir may have lost its own link, and does not just wait: %+v", s.Decision("n1", vip))
+	}
+	s.deaf = false
+	s.plan(heir)
+	if d := s.Decision(heir, vip); d.Owner != heir || d.Scope.Probe {
+		t.Errorf("%s hears other hosts, and decides %+v", heir, d)
 	}
 }
 
 func TestOwnerOnSilentLinkIsReplaced(t *testing.T) {
 	s, n1, n2, n3 := threeNodes(t)
 	s.service("shop", anywhere(vip))
-	heard := map[string]time.Time{}
-	for name, p := range s.planners {
-		p.SetClaims(claimOf("n1", 3), s.now)
-		heard[name] = s.now
-		p.Heard = func(string) time.Time { return heard[name] }
-	}
+	s.all(func(p *node) { p.SetClaims(claimOf("n1", 3), s.now) })
 	s.agree(t)
-	silent := func(m network.Member, is bool) network.Member {
+	s.deaf = true
+	silent := func(m network.Member) network.Member {
 		i := m.Health.Interfaces[0]
-		i.Silent = is
+		i.Link = network.LinkSilent
 		m.Health.Interfaces = []network.Interface{i}
 		return m
 	}
@@ -212,36 +181,28 @@ func TestOwnerOnSilentLinkIsReplaced(t *testing.T) {
 	tell := func(members ...network.Member) {
 		s.all(func(p *node) { p.SetMembers(members) })
 	}
-	tell(silent(n1, true), n2, n3)
+	tell(silent(n1), n2, n3)
 	owner("n1 hears no host, and neither do the others since they know it", "n1")
-	tell(silent(n1, true), silent(n2, true), silent(n3, true))
+	tell(silent(n1), silent(n2), silent(n3))
 	s.now = s.now.Add(time.Minute)
 	owner("the switch is off", "n1")
-	tell(silent(n1, true), n2, n3)
+	tell(silent(n1), n2, n3)
 	s.agree(t)
-	for name := range heard {
-		heard[name] = s.now.Add(time.Millisecond)
-	}
+	s.deaf = false
 	s.now = s.now.Add(100 * time.Millisecond)
 	owner("the switch is on, and n1 has not reported yet that it hears other hosts", "n1")
 	tell(n1, n2, n3)
 	owner("it has", "n1")
 
 	s.now = s.now.Add(time.Minute)
-	tell(silent(n1, true), n2, n3)
-	s.agree(t)
-	began := s.now
-	for name := range heard {
-		heard[name] = s.now.Add(100 * time.Millisecond)
-	}
-	s.now = s.now.Add(110 * time.Millisecond)
+	tell(silent(n1), n2, n3)
 	s.agree(t)
 	if d := s.Decision("n1", vip); d.Owner == "n1" || d.Reason != election.LinkSilent {
-		t.Errorf("only n1 hears no host, and after %v the decision is %+v", s.now.Sub(began), d)
+		t.Errorf("only n1 hears no host, and the decision is %+v", d)
 	}
 }
 
-// A host outside of the cluster has the address. A new owner probes the link if the former owner reported the conflict, and only then.
+// A host outside of the cluster has the address. A new owner probes the link unless the former owner has found it free.
 func TestNewOwnerProbesAddressWithConflict(t *testing.T) {
 	for _, held := range []bool{true, false} {
 		for name, lose := range map[string]func(s *speakers, n1, n2, n3 network.Member){
@@ -263,8 +224,8 @@ func TestNewOwnerProbesAddressWithConflict(t *testing.T) {
 				s.service("shop", anywhere(vip))
 				s.all(func(p *node) { p.SetClaims(claimOf("n1", 3), s.now) })
 				if held {
-					n1.Health.Held = []netip.Addr{vipAddr}
-					s.members(n1, n2, n3)
+					s.agree(t)
+					s.planners["n1"].facts.Conflicts = []network.Conflict{{Addr: vipAddr, MAC: macOf("x"), Held: true}}
 				}
 				s.agree(t)
 				s.now = s.now.Add(time.Minute)
@@ -285,19 +246,16 @@ func TestNewOwnerProbesAddressWithConflict(t *testing.T) {
 	}
 }
 
-// A restarted speaker resumes an address. It needs no probe if another node stood in for it, unless that node reports a conflict.
-func TestRestartedSpeakerProbesUnlessAnotherStoodIn(t *testing.T) {
+func TestRestartedSpeakerProbesUnlessItsAddressIsChecked(t *testing.T) {
 	known, n1, n2, _ := threeNodes(t)
-	holds := n2
-	holds.Health.Held = []netip.Addr{vipAddr}
 	for _, story := range []struct {
-		name    string
-		members []network.Member
-		probe   bool
+		name           string
+		members        []network.Member
+		checked, probe bool
 	}{
-		{"a peer that has answered in its place", []network.Member{n1, n2}, false},
-		{"one that found another host with the address", []network.Member{n1, holds}, true},
-		{"no member", []network.Member{n1}, true},
+		{"a peer has answered in its place", []network.Member{n1, n2}, true, false},
+		{"the claim is that of an earlier build, or another host has the address", []network.Member{n1, n2}, false, true},
+		{"another part of the cluster may have taken it", []network.Member{n1}, true, true},
 	} {
 		t.Run(story.name, func(t *testing.T) {
 			s := newSpeakers("n1")
@@ -305,7 +263,7 @@ func TestRestartedSpeakerProbesUnlessAnotherStoodIn(t *testing.T) {
 			s.nodes(nodeFacts(readyNode("n1"), readyNode("n2")))
 			s.members(story.members...)
 			s.service("shop", anywhere(vip))
-			s.planners["n1"].SetClaims(claimOf("n1", 3), s.now)
+			s.planners["n1"].SetClaims([]election.Claim{{Addr: vipAddr, Node: "n1", Epoch: 3, Checked: story.checked}}, s.now)
 			s.planners["n1"].Plan(s.now)
 			if d := s.Decision("n1", vip); d.Owner != "n1" || d.Scope.Probe != story.probe {
 				t.Errorf("decided is %+v, want it to ask first: %t", d, story.probe)
@@ -412,7 +370,7 @@ func TestLostNodeIsAskedUntilItIsDead(t *testing.T) {
 				}
 			}
 		}
-		p.SetAnswers(answers)
+		p.facts.Answers = answers
 		if news := p.Plan(s.now).Dead; news != (len(c.silent) > 0) {
 			t.Errorf("%s: the answers change something: %t", c.story, news)
 		}

@@ -13,19 +13,17 @@ import (
 )
 
 // Planner decides which addresses this node owns: which ones it announces by ARP and NDP, claims, and probes for first. It has neither a clock nor a
-// socket: its caller reports what happened, calls Plan, and carries out the result. Plan decides again only on addresses that a change can affect,
+// socket: its caller reports what happened, calls Step, and carries out the Plan. Step decides again only on addresses that a change can affect,
 // and evaluates each node once per change and not once per address.
 type Planner struct {
 	cluster *cluster.State
 	self    string
 
-	// Heard returns when another host was last heard on the link of an interface of this node; the zero time for never.
-	Heard func(ifname string) time.Time
 	// Harmless is true if nothing is announced, so that no probe is needed before a claim.
 	Harmless bool
 
 	joined  bool // this node has received the claims of its peers, and may claim
-	started bool // Plan was called since then
+	started bool // Step was called since then
 
 	addresses    map[netip.Addr]*address
 	scopes       map[netip.Addr]network.Scope // see Announced
@@ -35,8 +33,10 @@ type Planner struct {
 	answers      map[netip.Addr]network.Answer
 	newQuestions bool // the questions changed since the last Plan
 
-	suspected []string                             // members that have stopped answering in the ring
-	forecast  *election.Spread                     // the heirs if the ring loses them; nil until it is needed
+	doubting  map[*address]struct{}                // that this node claims if their owner is silent on the link
+	stopped   []string                             // see Facts
+	suspected []string                             // members that have stopped answering in gossip
+	forecast  *election.Spread                     // the heirs if gossip loses them; nil until it is needed
 	watched   map[network.Neighbor]network.Suspect // the Suspects of the last Plan
 	silent    map[network.Neighbor]bool            // those of them that do not answer on the link
 
@@ -52,7 +52,7 @@ func New(cluster *cluster.State) *Planner {
 	return &Planner{
 		cluster:   cluster,
 		self:      cluster.Self,
-		Heard:     func(string) time.Time { return time.Time{} },
+		doubting:  map[*address]struct{}{},
 		addresses: map[netip.Addr]*address{},
 		scopes:    map[netip.Addr]network.Scope{},
 		timed:     map[*address]struct{}{},
@@ -137,16 +137,18 @@ type Plan struct {
 	Changes []Change
 	Claims  []election.Claim // to be sent to the other nodes, after the changes were carried out
 	Forget  []netip.Addr     // addresses whose claims are to be deleted
-	Wake    time.Time        // when to call Plan again although nothing happened; zero for never
+	Wake    time.Time        // when to call Step again although nothing happened; zero for never
 	First   bool             // this node has just joined, so that it may already have announced the addresses before
 
 	Asks      bool               // Questions replaces the questions of the last Plan
 	Questions []network.Question // to be probed on the link
 
-	Watches  bool                                 // Suspects replaces those of the last Plan
 	Suspects map[network.Neighbor]network.Suspect // to be asked for a sign of life on the link
 
-	// Dead is true if a node that the ring has lost was found to be dead: it does not answer on the link.
+	// ClaimsBack is true if this node keeps an address that another one has claimed, and so has announced.
+	ClaimsBack bool
+
+	// Dead is true if a node that gossip has lost was found to be dead: it does not answer on the link.
 	Dead bool
 }
 
@@ -159,8 +161,23 @@ type Change struct {
 	Opened time.Time // when the first heir could claim it
 }
 
-// Plan decides on all addresses that a change can affect. The time must not be before that of the last call.
-func (p *Planner) Plan(now time.Time) Plan {
+// Facts is what the drivers have found out. The Planner owns the maps and slices.
+type Facts struct {
+	Answers   map[netip.Addr]network.Answer // to the Questions
+	Silent    map[network.Neighbor]bool     // of the Suspects
+	Checked   []netip.Addr                  // addresses that were found free since the last Step
+	Conflicts []network.Conflict
+	Suspected []string // members that have stopped answering in gossip
+	Stopped   []string // nodes that have stopped serving while their speakers are away; sorted
+}
+
+// Step decides on all addresses that a change can affect. The time must not be before that of the last call.
+func (p *Planner) Step(now time.Time, in Facts) Plan {
+	p.readAnswers(in.Answers)
+	p.readSilent(in.Silent)
+	p.readChecks(in.Checked, in.Conflicts)
+	p.readSuspected(in.Suspected)
+	p.readStopped(in.Stopped)
 	out := Plan{First: !p.started, Dead: p.markDead()}
 	for a := range p.timed {
 		if !a.wake.After(now) {
@@ -187,6 +204,9 @@ func (p *Planner) Plan(now time.Time) Plan {
 	if len(p.timed) == 0 {
 		p.timed = map[*address]struct{}{}
 	}
+	if len(p.doubting) == 0 {
+		p.doubting = map[*address]struct{}{}
+	}
 	for a := range p.timed {
 		if out.Wake.IsZero() || a.wake.Before(out.Wake) {
 			out.Wake = a.wake
@@ -196,8 +216,8 @@ func (p *Planner) Plan(now time.Time) Plan {
 	if out.Asks = p.newQuestions; out.Asks {
 		out.Questions, p.newQuestions = p.openQuestions(), false
 	}
-	if suspects := p.suspects(now); !maps.Equal(suspects, p.watched) {
-		out.Watches, out.Suspects, p.watched = true, suspects, suspects
+	if out.Suspects = p.suspects(now); !maps.Equal(out.Suspects, p.watched) {
+		p.watched, p.silent = out.Suspects, nil // that was the answer to other requests
 	}
 	return out
 }
@@ -213,7 +233,7 @@ func (p *Planner) Changed(c cluster.Changes) {
 	if len(c.Nodes) == 0 {
 		return
 	}
-	p.newQuestions = p.newQuestions || p.cluster.Members[p.self].Health.Steers // nodes that the ring has lost are probed, see markDead
+	p.newQuestions = p.newQuestions || p.cluster.Members[p.self].Health.Steers // nodes that gossip has lost are probed, see markDead
 	for a := range p.timed {
 		if a.vacant != nil {
 			p.dirty[a.addr] = struct{}{}

@@ -20,27 +20,31 @@ var epoch = time.Unix(0, 0)
 type node struct {
 	*cluster.State
 	*Planner
+	facts Facts
 }
 
 func newNode(name string) *node {
 	s := cluster.New(name)
-	return &node{s, New(s)}
+	return &node{State: s, Planner: New(s)}
 }
 
 // Plan decides on what has changed.
 func (n *node) Plan(now time.Time) Plan {
 	n.Changed(n.Update(now))
-	return n.Planner.Plan(now)
+	in := n.facts
+	n.facts.Checked = nil
+	return n.Step(now, in)
 }
 
 // speakers has the planners of several nodes with the same information. They receive each other's claims at once.
 type speakers struct {
 	planners map[string]*node
 	now      time.Time
+	deaf     bool // they hear no other host on the link
 }
 
 func newSpeakers(names ...string) *speakers {
-	s := &speakers{map[string]*node{}, epoch}
+	s := &speakers{planners: map[string]*node{}, now: epoch}
 	for _, n := range names {
 		s.planners[n] = newNode(n)
 		s.planners[n].SetJoined(true)
@@ -73,11 +77,19 @@ func (s *speakers) service(n string, c cluster.Service) {
 func (s *speakers) plan(name string) Plan {
 	p := s.planners[name]
 	out := p.Plan(s.now)
-	if questions := p.openQuestions(); len(questions) > 0 {
-		p.SetAnswers(silence(questions))
+	if questions := p.openQuestions(); len(questions)+len(p.watched) > 0 && !s.deaf {
+		p.facts.Answers, p.facts.Silent = silence(questions), map[network.Neighbor]bool{}
+		for n, suspect := range p.watched {
+			p.facts.Silent[n] = !suspect.Away
+		}
 		next := p.Plan(s.now)
 		next.Changes, next.Claims = append(out.Changes, next.Changes...), append(out.Claims, next.Claims...)
-		return next
+		out = next
+	}
+	for addr, scope := range p.Announced() {
+		if scope.Probe && len(p.facts.Conflicts) == 0 {
+			p.facts.Checked = append(p.facts.Checked, addr)
+		}
 	}
 	return out
 }

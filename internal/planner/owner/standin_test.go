@@ -39,11 +39,10 @@ func TestStandInAnswersWhileTheOwnerIsAway(t *testing.T) {
 	}{
 		{"no stand-in while the owner is there", []network.Member{n1, draining(n2), n3}, "", ""},
 		{"another one, as soon as it is away", []network.Member{n1, draining(n2), away(n3)}, "n1", "eth0"},
-		{"one that drains yields", []network.Member{draining(n1), n2, away(n3)}, "n2", "eth0"},
 		{"one that is away too is passed over", []network.Member{away(n1), draining(n2), away(n3)}, "n2", "eth0"},
 		{"no stand-in when all nodes are away", []network.Member{away(n1), away(n2), away(n3)}, "", ""},
 		{"one without an interface there is passed over", []network.Member{alive("n1", other), draining(n2), away(n3)}, "n2", "eth0"},
-		{"with all interfaces of the owner on the link, and no other", []network.Member{n1, draining(n2), away(alive("n3", eth0, eth1, other))}, "n1", "eth0 eth1"},
+		{"with all interfaces of the owner on the link, and no other", []network.Member{n1, away(n2), away(alive("n3", eth0, eth1, other))}, "n1", "eth0 eth1"},
 		{"no stand-in if the owner's MAC is unknown", []network.Member{n1, n2, away(alive("n3", network.Interface{Name: "eth0", ARP: true, Subnets: eth0.Subnets}))}, "", ""},
 		{"no stand-in when the owner is back", []network.Member{n1, draining(n2), n3}, "", ""},
 	} {

@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -11,113 +12,124 @@ import (
 	"heraldlb.io/herald/internal/network"
 )
 
-// A question for an address takes longer than the ring needs to give a member up. So that clients do not wait for both, the future heirs
-// ask a member on the clients' link as soon as the ring suspects it. They ask its kernel, which answers even if the speaker hangs, and its
-// speaker, which answers even if the kernel ignores the request. One that is silent there when the ring has lost it is as dead as if both
-// used one network. In all other cases, the heir asks its question (evidence.go).
+// A question for an address takes longer than gossip needs to give a member up, and its cost grows with the addresses. So an
+// heir first asks the owner itself for a sign of life, and begins as soon as gossip suspects it. It asks its kernel, which
+// answers even if the speaker hangs, and its speaker, which answers even if the kernel ignores the request.
 
-// SetSuspected sets the nodes that have stopped answering in the ring. The Planner owns the slice from then on.
-func (p *Planner) SetSuspected(nodes []string) {
+// readSuspected reads which members have stopped answering in gossip.
+func (p *Planner) readSuspected(nodes []string) {
 	nodes = slices.DeleteFunc(nodes, func(name string) bool { return !p.cluster.Members[name].Offers() })
 	if slices.Sort(nodes); !slices.Equal(nodes, p.suspected) {
 		p.suspected, p.forecast = nodes, nil
 	}
 }
 
-// SetSilent sets which of the last Plan's Suspects are silent. The Planner owns the map from then on.
-func (p *Planner) SetSilent(silent map[network.Neighbor]bool) {
+// readSilent reads which of the last Plan's Suspects are silent.
+func (p *Planner) readSilent(silent map[network.Neighbor]bool) {
 	if maps.Equal(p.silent, silent) {
 		return
 	}
 	p.silent = silent
-	for a := range p.timed {
-		if a.lostOwner() {
-			p.dirty[a.addr] = struct{}{}
+	for a := range p.doubting {
+		p.dirty[a.addr] = struct{}{}
+	}
+}
+
+// requestsTo yields how to ask a node on each link on which this one would announce an address. If that node has no interface
+// there, the Neighbor has no MAC, and only this node's own link is tested.
+func (a *address) requestsTo(m network.Member, self string) iter.Seq2[network.Neighbor, network.Suspect] {
+	return func(yield func(network.Neighbor, network.Suspect) bool) {
+		for _, link := range a.electorate.Fact(self).On {
+			n, s := network.Neighbor{Interface: link.Name}, network.Suspect{}
+			if i := link.SameLink(m.Health.Interfaces); i != nil {
+				n.MAC, s.Own, s.Away = i.MAC, i.Address(link.IPv4.IsValid()), m.Away
+			}
+			if !yield(n, s) {
+				return
+			}
 		}
 	}
 }
 
-// lostOwner reports whether an address needs a new owner because the ring has lost the last one.
-func (a *address) lostOwner() bool { return a.vacant != nil && a.vacant.why == election.NotAlive }
-
-// suspects returns the nodes to ask for a sign of life: all that the ring suspects or has just lost, on each link on which this node is to
-// inherit an address from one that does not have the ring there.
+// suspects returns the nodes to ask for a sign of life.
 func (p *Planner) suspects(now time.Time) map[network.Neighbor]network.Suspect {
-	doubted := p.doubted(now)
-	if len(doubted) == 0 || p.Harmless || !p.cluster.Steady {
+	if p.Harmless || len(p.doubting)+len(p.suspected) == 0 {
 		return nil
 	}
-	links, announced := p.inheritance(doubted)
-	out := map[network.Neighbor]network.Suspect{}
-	for link := range links {
-		for _, m := range doubted {
-			if i := link.SameLink(m.Health.Interfaces); i != nil {
-				n, own := network.Neighbor{Interface: link.Name, MAC: i.MAC}, i.Address(link.IPv4.IsValid())
-				if own.IsValid() {
-					out[n] = network.Suspect{Own: own, Announced: announced[n]}
-				}
+	out, missing := map[network.Neighbor]network.Suspect{}, missingNodes(p.cluster, p.suspected, now)
+	ask := func(m network.Member, a *address) {
+		for n, s := range a.requestsTo(m, p.self) {
+			s.Announced = out[n].Announced
+			isFirst := !s.Announced.IsValid() || a.addr.Less(s.Announced)
+			if isFirst && s.Own.IsValid() && m.Node == a.claim.Node && !m.Away && a.isChecked() {
+				s.Announced = a.addr
 			}
+			if _, isMissing := missing[m.Node]; isMissing && s.Announced.IsValid() && s.Own == m.Addr.Addr() {
+				s.Own = netip.Addr{} // gossip asks the kernel, and in virtual networks the switch answers for this address
+			}
+			out[n] = s
+		}
+	}
+	for a := range p.inheritance() {
+		if _, isMissing := missing[a.claim.Node]; p.cannotAnswer(a) {
+			ask(network.Member{}, a)
+		} else if isMissing {
+			for _, m := range missing {
+				ask(m, a)
+			}
+		} else if owner, there := p.cluster.Members[a.claim.Node]; there {
+			ask(owner, a)
 		}
 	}
 	return out
 }
 
-// doubted returns the nodes that the ring suspects or has just lost.
-func (p *Planner) doubted(now time.Time) map[string]network.Member {
-	nodes := map[string]network.Member{}
-	for _, name := range p.suspected {
-		nodes[name] = p.cluster.Members[name]
+// cannotAnswer reports whether the owner of an address is known to have no interface for it, or no speaker. The heir then only
+// tests its own link.
+func (p *Planner) cannotAnswer(a *address) bool {
+	hasNoInterface := a.vacant != nil && a.vacant.why == election.NoInterface
+	return hasNoInterface || p.cluster.LastKnown(a.claim.Node).Away && p.fateOfOwner(a) == cluster.Dead
+}
+
+// missingNodes returns the nodes that a steady majority suspects or has just lost.
+func missingNodes(s *cluster.State, suspected []string, now time.Time) map[string]network.Member {
+	if !s.Steady {
+		return nil
 	}
-	for _, g := range p.justLost(now) {
-		nodes[g.Node] = g.Member
+	nodes := map[string]network.Member{}
+	for _, name := range suspected {
+		nodes[name] = s.Members[name]
+	}
+	for _, g := range s.Gone {
+		if isJustLost(g, now) {
+			nodes[g.Node] = g.Member
+		}
 	}
 	return nodes
 }
 
-// inheritance returns the links without the ring on which this node is to inherit addresses from doubted nodes. announced has the first
-// of these addresses for each owner, except for those that it leaves to another host.
-func (p *Planner) inheritance(doubted map[string]network.Member) (links map[*network.Interface]bool, announced map[network.Neighbor]netip.Addr) {
-	links, announced = map[*network.Interface]bool{}, map[network.Neighbor]netip.Addr{}
-	addresses := maps.Keys(p.timed) // they include the vacant ones
-	if len(p.suspected) > 0 {
-		addresses = maps.Values(p.addresses)
-	}
-	for a := range addresses {
-		owner, is := doubted[a.claim.Node]
-		if !is {
-			continue
-		}
-		for _, i := range a.interfacesOf(owner) {
-			if owner.GossipsOn(i) || !p.inherits(a) {
-				continue
-			}
-			link := i.SameLink(p.cluster.Links)
-			if link == nil {
-				continue
-			}
-			links[link] = true
-			n := network.Neighbor{Interface: link.Name, MAC: i.MAC}
-			first := !announced[n].IsValid() || a.addr.Less(announced[n])
-			if first && !slices.Contains(owner.Health.Held, a.addr) {
-				announced[n] = a.addr
-			}
-		}
-	}
-	return links, announced
+func isJustLost(g *cluster.Absentee, now time.Time) bool {
+	return g != nil && now.Before(g.Lost.At.Add(cluster.PartingTime))
 }
 
-// inherits reports whether this node is the heir of a lost owner's address, or will be if the ring loses the suspected members.
-func (p *Planner) inherits(a *address) bool {
-	if a.lostOwner() {
-		return a.decision.Heir == p.self
+// inheritance returns the addresses that this node claims if their owners are silent, now or when gossip has lost them.
+func (p *Planner) inheritance() map[*address]struct{} {
+	if len(p.suspected) == 0 || !p.cluster.Steady {
+		return p.doubting
 	}
-	if !slices.Contains(p.suspected, a.claim.Node) {
-		return false
+	all := maps.Clone(p.doubting)
+	for _, a := range p.addresses {
+		if a.electorate == nil || !slices.Contains(p.suspected, a.claim.Node) {
+			continue
+		}
+		if p.forecast == nil {
+			p.forecast = p.spreadWithout(p.suspected)
+		}
+		if p.forecast.Heir(a.addr) == p.self && a.electorate.Fact(p.self) != nil {
+			all[a] = struct{}{}
+		}
 	}
-	if p.forecast == nil {
-		p.forecast = p.spreadWithout(p.suspected)
-	}
-	return p.forecast.Heir(a.addr) == p.self
+	return all
 }
 
 // spreadWithout returns the heirs that the addresses get if some nodes die.
@@ -137,35 +149,35 @@ func (p *Planner) spreadWithout(nodes []string) *election.Spread {
 	return spread
 }
 
-// justLost returns the nodes that the ring has lost within PartingTime.
-func (p *Planner) justLost(now time.Time) (out []*cluster.Absentee) {
-	for _, g := range p.cluster.Gone {
-		if now.Before(g.Lost.At.Add(cluster.PartingTime)) {
-			out = append(out, g)
+// isSilent reports whether the owner of an address gives no sign of life on any of its links that work for this node.
+func (p *Planner) isSilent(a *address) (silent bool) {
+	owner, fate := p.cluster.LastKnown(a.claim.Node), p.fateOfOwner(a)
+	needsRequest := fate == cluster.Lost || fate == cluster.Away // nothing else shows that it has failed
+	if p.cannotAnswer(a) {
+		owner, needsRequest = network.Member{}, false
+	}
+	for n, s := range a.requestsTo(owner, p.self) {
+		switch {
+		case p.cluster.HasFailed(n.Interface):
+		case !p.silent[n] || p.watched[n].Away != s.Away || needsRequest && !s.Own.IsValid():
+			return false
+		default:
+			silent = true
 		}
 	}
-	return out
+	return silent
 }
 
-// provenSilent reports whether an owner that the ring has just lost is silent on all links on which it had an address.
-//
-// The other nodes that the ring has just lost must be silent there too. Otherwise, the ring's network may be falling apart. Its parts then
-// compute different heirs, and only a question for the address shows whether another one has taken it.
-func (p *Planner) provenSilent(a *address, now time.Time) bool {
-	lost, owner := p.justLost(now), p.cluster.Gone[a.claim.Node]
-	if !p.cluster.Steady || !slices.Contains(lost, owner) || p.answers[a.addr].MAC != (network.MAC{}) {
-		return false
-	}
-	on := a.interfacesOf(owner.Member)
-	for _, i := range on {
-		link := i.SameLink(p.cluster.Links)
-		mayAnswer := func(g *cluster.Absentee) bool {
-			there := link.SameLink(g.Health.Interfaces)
-			return there != nil && !p.silent[network.Neighbor{Interface: link.Name, MAC: there.MAC}]
-		}
-		if !owner.GossipsOn(i) && (link == nil || slices.ContainsFunc(lost, mayAnswer)) {
-			return false
+// allLostAreSilent reports whether gossip has just lost the owner, and all such nodes are silent on its links. Otherwise, the
+// network of gossip may be falling apart. Its parts then compute different heirs, and only a question for the address shows
+// whether another one has taken it.
+func (p *Planner) allLostAreSilent(a *address, now time.Time) bool {
+	for _, g := range p.cluster.Gone {
+		for n, s := range a.requestsTo(g.Member, p.self) {
+			if isJustLost(g, now) && n.MAC != (network.MAC{}) && !(s.Own.IsValid() && p.silent[n]) {
+				return false
+			}
 		}
 	}
-	return len(on) > 0
+	return isJustLost(p.cluster.Gone[a.claim.Node], now)
 }

@@ -39,16 +39,16 @@ func TestFutureHeirsAskASuspectedOwnerOnTheClientsLink(t *testing.T) {
 		s.agree(t)
 		for _, m := range members[1:] {
 			p := s.planners[m.Node]
-			p.SetSuspected([]string{"n1"})
+			p.facts.Suspected = []string{"n1"}
 			asked := p.Plan(s.now).Suspects
 
 			p.SetMembers(members[1:])
-			p.SetSuspected([]string{"n1"})
+			p.facts.Suspected = []string{"n1"}
 			plan, want := p.Plan(s.now), map[network.Neighbor]network.Suspect{}
 			if len(plan.Questions) > 0 { // for the addresses that it inherits, in their order
 				want[neighbor("n1")] = network.Suspect{Own: netip.MustParseAddr("192.0.2.1"), Announced: plan.Questions[0].Addr}
 			}
-			if !maps.Equal(asked, want) || plan.Watches {
+			if !maps.Equal(asked, want) || !maps.Equal(plan.Suspects, want) {
 				t.Errorf("%d addresses: %s asks %v, and after the loss %v; want %v all the time", kept, m.Node, asked, p.watched, want)
 			}
 		}
@@ -58,24 +58,24 @@ func TestFutureHeirsAskASuspectedOwnerOnTheClientsLink(t *testing.T) {
 func TestSuspicionAloneChangesNoOwner(t *testing.T) {
 	s, members := withOwnAddresses(t)
 	p := s.planners["n5"]
-	p.SetSuspected([]string{"n1"})
+	p.facts.Suspected = []string{"n1"}
 	if plan := p.Plan(s.now); len(plan.Suspects) != 1 {
 		t.Fatalf("the ring suspects n1, and n5 asks %v", plan.Suspects)
 	}
-	p.SetSilent(map[network.Neighbor]bool{neighbor("n1"): true})
-	if plan := p.Plan(s.now); plan.Watches || len(plan.Claims) > 0 {
+	p.facts.Silent = map[network.Neighbor]bool{neighbor("n1"): true}
+	if plan := p.Plan(s.now); len(plan.Suspects) != 1 || len(plan.Claims) > 0 {
 		t.Errorf("the ring has not lost n1 yet, and n5 plans %+v", plan)
 	}
-	p.SetSuspected(nil)
-	if plan := p.Plan(s.now); !plan.Watches || len(plan.Suspects) > 0 {
+	p.facts.Suspected = nil
+	if plan := p.Plan(s.now); len(plan.Suspects) > 0 {
 		t.Errorf("n1 answers in the ring again, and n5 still asks it: %+v", plan)
 	}
 
 	members[0].Addr = netip.MustParseAddrPort("192.0.2.1:7947")
 	p.SetMembers(members)
-	p.SetSuspected([]string{"n1"})
-	if plan := p.Plan(s.now); plan.Watches {
-		t.Errorf("the ring uses the clients' link, and n5 asks %v", plan.Suspects)
+	p.facts.Suspected = []string{"n1"}
+	if plan := p.Plan(s.now); plan.Suspects[neighbor("n1")].Own.IsValid() {
+		t.Errorf("gossip asks the kernel on the clients' link, and n5 does so too: %v", plan.Suspects)
 	}
 }
 
@@ -85,7 +85,6 @@ func TestOwnerThatIsSilentOnBothNetworksIsReplacedAtOnce(t *testing.T) {
 		lost   int // n1, n2 and so on
 		silent []string
 		after  time.Duration
-		deaf   bool // the heirs hear no other host
 		claims int
 	}{
 		{story: "a node dies", lost: 1, silent: []string{"n1"}, claims: 10},
@@ -93,7 +92,6 @@ func TestOwnerThatIsSilentOnBothNetworksIsReplacedAtOnce(t *testing.T) {
 		{story: "a node loses only the ring's network", lost: 1},
 		{story: "a node dies while the ring falls apart", lost: 2, silent: []string{"n1"}},
 		{story: "the majority dies", lost: 3, silent: []string{"n1", "n2", "n3"}},
-		{story: "the heirs lose the clients' link", lost: 1, silent: []string{"n1"}, deaf: true},
 		{story: "a node falls silent later, when others may have asked for its addresses", lost: 1, silent: []string{"n1"}, after: cluster.PartingTime},
 	} {
 		t.Run(tc.story, func(t *testing.T) {
@@ -101,9 +99,6 @@ func TestOwnerThatIsSilentOnBothNetworksIsReplacedAtOnce(t *testing.T) {
 			claims := 0
 			for _, m := range members[tc.lost:] {
 				p := s.planners[m.Node]
-				if tc.deaf {
-					p.Heard = func(string) time.Time { return epoch }
-				}
 				p.SetMembers(members[tc.lost:])
 				first, silent := p.Plan(s.now), map[network.Neighbor]bool{}
 				for _, node := range tc.silent {
@@ -111,7 +106,7 @@ func TestOwnerThatIsSilentOnBothNetworksIsReplacedAtOnce(t *testing.T) {
 						silent[neighbor(node)] = true
 					}
 				}
-				p.SetSilent(silent)
+				p.facts.Silent = silent
 				next := p.Plan(s.now.Add(tc.after))
 				claims += len(first.Claims) + len(next.Claims)
 				if slices.ContainsFunc(next.Changes, func(c Change) bool { return c.New.Scope.Probe }) {

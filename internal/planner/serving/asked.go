@@ -3,7 +3,6 @@ package serving
 import (
 	"net/netip"
 	"slices"
-	"time"
 
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/network"
@@ -59,20 +58,6 @@ func (f search) reachesClients(node string, addr netip.Addr) bool {
 	onLink := len(e.Advertisements) > 0 && fact != nil && fact.Candidate.Reachable && !fact.Candidate.LinkSilent
 	routed := len(f.cluster.RoutedBy(addr, f.cluster.Holders[addr])) > 0 && !p.Unheard
 	return onLink || routed
-}
-
-// healTime is how long after the first members the last ones return, when the ring's network works again.
-const healTime = 10 * time.Second
-
-// isLeftBehind reports whether a node has lost the cluster's network while the majority has it. The majority takes its addresses
-// then. If that network fails for all nodes, nothing moves, and connections wait for its return.
-func (s *Planner) isLeftBehind(g *cluster.Absentee, now time.Time, soon func(time.Time)) bool {
-	certain := g.Lost.At.Add(cluster.PartingTime)
-	if g.Parted {
-		certain = s.cluster.Reunited.Add(healTime)
-	}
-	soon(certain)
-	return s.cluster.SeesMajority() && !now.Before(certain)
 }
 
 // Paths returns the paths on which a Table asks holders for the addresses that this node serves. Requests arrive on the interfaces

@@ -54,7 +54,7 @@ func TestNodeThatIsOutOfTheClusterIsNotAsked(t *testing.T) {
 		{story: "the ring's switch fails", after: time.Hour, inRing: 1, asked: true},
 		{story: "that goes on", after: time.Hour, inRing: 1, asked: true},
 		{story: "the first member is back", inRing: 2, asked: true},
-		{story: "n3 is not", after: healTime, inRing: 2},
+		{story: "n3 is not", after: 10 * time.Second, inRing: 2},
 		{story: "now it is", inRing: 3, asked: true},
 		{story: "only its speaker is missing", inRing: 2, unattended: true, asked: true},
 		{story: "that goes on", after: time.Hour, inRing: 2, unattended: true, asked: true},
@@ -115,7 +115,7 @@ func TestNodeIsSkippedOnlyIfItsConnectionsNeedWhatItHasLost(t *testing.T) {
 			return slices.Contains(table.Searches[0].Ask, "n3")
 		}
 		asked(0)
-		if first, later := asked(10*time.Second), asked(passingTime); first != c.first || later != c.later {
+		if first, later := asked(10*time.Second), asked(cluster.PassingTime); first != c.first || later != c.later {
 			t.Errorf("%+v: n3 is asked at first: %t, and later: %t", c, first, later)
 		}
 	}

@@ -34,7 +34,7 @@ func (s *Planner) probed(links []steering.Link, entries []string) iter.Seq2[stee
 	return func(yield func(steering.Link, network.Interface) bool) {
 		for _, l := range used {
 			at := slices.IndexFunc(usable, func(i network.Interface) bool { return i.Name == l.Interface })
-			if at >= 0 && !usable[at].Silent && !yield(l, usable[at]) {
+			if at >= 0 && !usable[at].Link.Failed() && !yield(l, usable[at]) {
 				return
 			}
 		}
@@ -48,7 +48,7 @@ func (s *Planner) echoing(l steering.Link, own netip.Addr) steering.Neighbors {
 	var steer, others []string
 	for _, p := range slices.Concat(l.Peers[next:], l.Peers[:next]) {
 		known := s.peers[p.Node]
-		isCutOff := slices.ContainsFunc(known.Interfaces, func(i network.Interface) bool { return i.MAC == p.MAC && i.Silent })
+		isCutOff := slices.ContainsFunc(known.Interfaces, func(i network.Interface) bool { return i.MAC == p.MAC && i.Link.Failed() })
 		switch {
 		case !known.echoes || !p.Has(own) || isCutOff:
 		case known.SteppedBack:

@@ -14,7 +14,7 @@ func TestProbesGoToNeighborsThatSendThemBack(t *testing.T) {
 	var (
 		steppedBack change = func(m *network.Member) { m.Health.Steers, m.Health.SteppedBack = false, true }
 		cannotEcho  change = func(m *network.Member) { m.Health.Echoes = false }
-		cutOff      change = func(m *network.Member) { m.Health.Interfaces[0].Silent = true }
+		cutOff      change = func(m *network.Member) { m.Health.Interfaces[0].Link = network.LinkSilent }
 	)
 	for _, c := range []struct {
 		story   string

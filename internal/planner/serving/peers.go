@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -27,7 +28,7 @@ type peer struct {
 	echoes bool
 	// cutOff means that its kernel answers, but it has lost the cluster's network.
 	cutOff bool
-	// staysCutOff means that this has lasted for passingTime. It may reboot unnoticed, so this lasts until its speaker knows
+	// staysCutOff means that this has lasted for cluster.PassingTime. It may reboot unnoticed, so this lasts until its speaker knows
 	// which rules it has.
 	staysCutOff bool
 	// untested means that it has neither a speaker nor a kubelet, nor rules with which probes could show that it still forwards.
@@ -37,15 +38,25 @@ type peer struct {
 }
 
 func (p peer) hasLostLink() bool {
-	return len(p.Interfaces) < p.mostInterfaces || slices.ContainsFunc(p.Interfaces, func(i network.Interface) bool { return i.Silent })
+	isSilent := func(i network.Interface) bool { return i.Link == network.LinkSilent } // an island can have clients
+	return len(p.Interfaces) < p.mostInterfaces || slices.ContainsFunc(p.Interfaces, isSilent)
+}
+
+// otherMACs returns the MACs from which the peer's frames can come on a link, except for its main one there.
+func (p peer) otherMACs(link network.Interface, main network.MAC) (out []network.MAC) {
+	for _, i := range p.Interfaces {
+		for _, mac := range i.MACs() {
+			if mac != main && link.SharesLink(i) {
+				out = append(out, mac)
+			}
+		}
+	}
+	return out
 }
 
 // hasSteered reports whether the rules in a member's health are left from a speaker or container that has stopped. A speaker that
 // starts only assumes that its node has rules.
 func hasSteered(m network.Member) bool { return m.Away || m.Health.Outdated }
-
-// passingTime is how long a node can be missing from gossip after a fault of ten seconds, which TCP rides out.
-const passingTime = 15 * time.Second
 
 // updatePeers updates the other nodes. A node that was dead is new when it returns, because its kernel may have started anew.
 func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
@@ -80,8 +91,9 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 			continue // it counted as dead, so its last health is outdated
 		}
 		if may, _ := s.cluster.MayServe(g); may {
-			p, passed := updated(g.Member, false), g.Lost.At.Add(passingTime)
-			if s.isLeftBehind(g, now, soon) {
+			p, passed := updated(g.Member, false), g.Lost.At.Add(cluster.PassingTime)
+			isLeftBehind, certain := s.cluster.IsLeftBehind(g, now)
+			if soon(certain); isLeftBehind {
 				p.cutOff, p.staysCutOff = true, !now.Before(passed)
 				soon(passed)
 			}
@@ -109,7 +121,8 @@ func (s *Planner) links() (out []steering.Link) {
 		for _, name := range names {
 			if i := own.SameLink(s.peers[name].Interfaces); i != nil {
 				l.Peers = append(l.Peers, steering.Peer{
-					Node: name, MAC: i.MAC, PortMACs: i.PortMACs, HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid(),
+					Node: name, MAC: i.MAC, PortMACs: s.peers[name].otherMACs(own, i.MAC),
+					HasIPv4: i.IPv4.IsValid(), HasIPv6: i.IPv6.IsValid(),
 					NoRelay: s.peers[name].rules == network.NoRules || s.peers[name].NoReturnPath,
 				})
 			}
@@ -127,8 +140,10 @@ func (s *Planner) nodeAddresses() (out []netip.Addr) {
 	for name, p := range s.peers {
 		out = append(out, s.cluster.Nodes[name].Addresses...)
 		for _, own := range s.cluster.Links {
-			if i := own.SameLink(p.Interfaces); i != nil {
-				out = append(out, i.IPv4, i.IPv6)
+			for _, i := range p.Interfaces {
+				if own.SharesLink(i) {
+					out = append(out, i.IPv4, i.IPv6)
+				}
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func (r *ring) sees(others ...network.Member) (asked []string) {
 func (r *ring) reachesOnly(others ...network.Member) {
 	r.sees(others...)
 	for _, g := range r.Gone {
-		g.Dead = true
+		g.Silent = true
 	}
 	r.sees(others...)
 }
