@@ -44,6 +44,10 @@ type Planner struct {
 	verdict  network.TestResult      // of all these nodes together; Failed unless they all steer
 	tests    bool                    // a node waits for the test of this node's connections
 
+	cutOffAt   time.Time // from when on this node counts as cut off; zero if it has the majority
+	isCutOff   bool
+	hadGateway bool
+
 	unreported map[netip.Addr]struct{} // see TakeUnreported
 }
 
@@ -96,7 +100,7 @@ func (r *Planner) Changed(c cluster.Changes) {
 	}
 	clear(r.results)
 	r.updateTests()
-	r.allPrefixes = r.allPrefixes || c.Config
+	r.allPrefixes = r.allPrefixes || c.Config || r.isCutOff
 	if _, self := c.Nodes[r.cluster.Self]; !self && !c.Config {
 		maps.Copy(r.pending, r.compared)
 		return
@@ -115,8 +119,11 @@ func (r *Planner) Pending() []netip.Addr {
 	return out
 }
 
-// Wake returns when to call Update although nothing happens: at the next withdrawal. The zero time is never.
+// Wake returns when to call Update although nothing happens. The zero time is never.
 func (r *Planner) Wake() (at time.Time) {
+	if !r.isCutOff {
+		at = r.cutOffAt
+	}
 	for _, w := range r.withdrawals {
 		if at.IsZero() || w.at.Before(at) {
 			at = w.at
@@ -127,6 +134,7 @@ func (r *Planner) Wake() (at time.Time) {
 
 // Update decides again, and returns the routes of each prefix that changed. A prefix without routes is to be withdrawn.
 func (r *Planner) Update(now time.Time) map[netip.Prefix][]network.Route {
+	r.updateCutOff(now)
 	for addr, w := range r.withdrawals {
 		if !now.Before(w.at) {
 			r.pending[addr] = struct{}{}
@@ -282,7 +290,7 @@ func (r *Planner) routesOf(prefix netip.Prefix) []network.Route {
 		for _, i := range r.announced[addr][prefix] {
 			indices[i] = struct{}{}
 		}
-		leaving = leaving && (r.yields[addr] && prefix.IsSingleIP() || r.withdrawals[addr].why == election.Draining)
+		leaving = leaving && (r.yields[addr] && prefix.IsSingleIP() || r.withdrawals[addr].why == election.Draining || r.isCutOffFrom(addr))
 	}
 	if len(indices) == 0 {
 		return nil

@@ -1,0 +1,56 @@
+package routes
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/cluster/clustertest"
+	"heraldlb.io/herald/internal/network"
+)
+
+func TestNodeThatIsCutOffIsAvoided(t *testing.T) {
+	prefix := netip.PrefixFrom(shopAddress, shopAddress.BitLen())
+	both := []string{"a@n1", "b@n2"}
+	for _, c := range []struct {
+		story   string
+		policy  corev1.ServiceExternalTrafficPolicy
+		pods    []string
+		link    network.LinkState
+		lasts   time.Duration
+		avoided bool
+	}{
+		{"a pod is on the lost node", "Cluster", both, network.LinkRouted, cluster.PassingTime, true},
+		{"the fault passes", "Cluster", both, network.LinkRouted, 10 * time.Second, false},
+		{"it has the only pod", "Cluster", both[:1], network.LinkWorks, time.Hour, false},
+		{"it uses only its own pod", "Local", both, network.LinkRouted, time.Hour, false},
+		{"it has lost its gateway too", "Local", both, network.LinkWorks, cluster.PassingTime, true},
+	} {
+		t.Run(c.story, func(t *testing.T) {
+			r := newRack(t)
+			usual := r.routesOf(prefix)
+			r.shop.Spec.ExternalTrafficPolicy = c.policy
+			r.SetService(key("shop"), clustertest.WithPods(r.shop, c.pods...))
+			for _, link := range []network.LinkState{network.LinkRouted, c.link} {
+				own := &r.members[0].Health
+				own.Interfaces = slices.Clone(own.Interfaces)
+				own.Interfaces[0].Link = link
+				r.SetMembers(r.members[:1])
+				r.Update(epoch)
+			}
+			routes, changed := r.Update(epoch.Add(c.lasts))[prefix]
+			if changed != c.avoided || changed && len(routes) != len(usual) {
+				t.Fatalf("the routes have changed: %t, to %+v", changed, routes)
+			}
+			r.SetMembers(r.members)
+			if routes := r.Update(epoch.Add(c.lasts))[prefix]; c.avoided && !reflect.DeepEqual(routes, usual) {
+				t.Errorf("the cluster is back, and the routes are %+v, want %+v", routes, usual)
+			}
+		})
+	}
+}
