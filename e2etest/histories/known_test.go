@@ -22,20 +22,6 @@ type knownFault struct {
 // knownFaults is the table of expected failures. When you have fixed a fault, its seed fails until you delete its row. A violation
 // counts for the first row that explains it.
 var knownFaults = []knownFault{{
-	letter: "A", seed: 900006, plain: true,
-	what: "a node that has lost the cluster takes the address of a speaker that hangs, and the stand-in does not take it back",
-	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
-		speakerHangs := step.Kind == plan.Freeze && step.Process == plan.Speaker && !step.Ends
-		return v.is(notServed, hangs) && speakerHangs && step.Before.Has(plan.LosePods)
-	},
-}, {
-	letter: "B", seed: 900007, plain: true,
-	what: "with BGP, a node that has lost the cluster keeps attracting traffic, and heraldctl status can miss that",
-	explains: func(v violation, step plan.Step, c plan.Cluster) bool {
-		losesReplies := v.is(hangs) && v.service.Egress
-		return (v.is(notServed, unreported) || losesReplies) && c.BGP && step.After.Has(plan.LosePods, plan.Split)
-	},
-}, {
 	letter: "C", seed: 900008, plain: true,
 	what: "with BGP, heraldctl status calls a Service reachable when only frozen speakers are left to announce it",
 	explains: func(v violation, step plan.Step, c plan.Cluster) bool {

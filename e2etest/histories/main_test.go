@@ -29,6 +29,9 @@ import (
 // fixedSeeds are played by default, and in CI.
 var fixedSeeds = []uint64{77101, 900002, 900004, 900005, 900001, 900003}
 
+// mendedSeeds once showed a fault. They are played before new seeds.
+var mendedSeeds = []uint64{900006, 900007}
+
 var (
 	newSeeds     = flag.Duration("new-seeds", 0, "for how long to play new seeds, after those of the known faults")
 	labs         = flag.Int("labs", 4, "how many histories are played at a time")
@@ -69,7 +72,7 @@ func seeds() iter.Seq[uint64] {
 	}
 	return func(yield func(uint64) bool) {
 		end := time.Now().Add(*newSeeds)
-		for _, seed := range seedsOfKnownFaults() {
+		for _, seed := range append(seedsOfKnownFaults(), mendedSeeds...) {
 			if !yield(seed) {
 				return
 			}

@@ -87,7 +87,7 @@ var recorded = map[uint64]History{
 			{Kind: Drain, Nodes: []string{"n5"}, Ends: true},
 		},
 	},
-	// Known fault A: n2 has lost the cluster when the owner's speaker hangs. It takes the address two seconds later.
+	// n2 has lost the cluster when the owner's speaker hangs. It takes the address before a stand-in begins.
 	900006: {
 		Cluster: Cluster{
 			Nodes: []string{"n1", "n2", "n3", "n4", "n5", "n6"}, TwoNetworks: true, Filters: true, Caller: "n1",
@@ -101,7 +101,7 @@ var recorded = map[uint64]History{
 			{Kind: Freeze, Process: Speaker, Nodes: []string{"n5"}, Ends: true},
 		},
 	},
-	// Known fault B: n3 reaches no pod, and keeps its session with the router.
+	// n3 reaches no pod, and keeps its session with the router.
 	900007: {
 		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, TwoNetworks: true, BGP: true, Services: []Service{
 			{Name: "cluster-entrynode", TCPOnly: true, IPv4: true},
