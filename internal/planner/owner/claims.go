@@ -195,7 +195,11 @@ func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) elect
 
 // nextClaim returns the claim that gives an address to a node.
 func (p *Planner) nextClaim(a *address, node string) election.Claim {
-	next := a.claim.Next(node, p.cluster.OnGreaterSideWithout(p.suspected)) // a node that is cut off loses others one by one
+	suspected := p.suspected // a node that is cut off loses others one by one
+	if a.contested {
+		suspected = nil // the other side has just passed on its own suspicions, and would contest a weak claim in turn
+	}
+	next := a.claim.Next(node, p.cluster.OnGreaterSideWithout(suspected))
 	next.Checked = a.isChecked()
 	return next
 }
@@ -204,13 +208,21 @@ func (p *Planner) nextClaim(a *address, node string) election.Claim {
 // else "". The other node was right, but still accepts the claim of this one.
 func (a *address) returnsTo(s *cluster.State) string {
 	d := a.dispute
-	if d == nil || a.claim.Node != s.Self || a.claim.Last() || !a.result.Why.Unfit() || needsEvidence(a.result.Why) {
+	if d == nil || a.claim.Node != s.Self || a.claim.Last() || !a.result.Why.Unfit() || !s.Members[d.node].Offers() {
 		return ""
 	}
-	if !s.Members[d.node].Offers() {
+	if needsEvidence(d.why) || needsEvidence(a.result.Why) { // these reasons are not from the API server
 		return ""
 	}
 	return d.node
+}
+
+// hasMisjudgedMajority reports whether this node has just taken an address from a lost node, and now finds itself in a minority.
+// The members of a partition lose each other one by one, so its claim must become weak.
+func (a *address) hasMisjudgedMajority(s *cluster.State, now time.Time) bool {
+	d := a.dispute
+	hasJustTaken := a.claim.Node == s.Self && d != nil && d.why == election.NotAlive && now.Before(d.until)
+	return hasJustTaken && !a.claim.Weak() && !s.OnGreaterSide()
 }
 
 // setWake updates when to decide on an address again although nothing happens.

@@ -244,8 +244,9 @@ func TestOwnerInTheMajorityKeepsTheAddress(t *testing.T) {
 	}
 	s.members(n1, n2, n3)
 	s.planners["n2"].SetClaims(alone.Claims, s.now)
+	s.planners["n2"].facts.Suspected = []string{"n1", "n3"} // the sides pass on their suspicions when they meet
 	back := s.planners["n2"].Plan(s.now)
-	if len(back.Claims) != 1 || back.Claims[0].Node != "n2" || len(back.Changes) != 0 {
+	if len(back.Claims) != 1 || back.Claims[0].Node != "n2" || back.Claims[0].Weak() || len(back.Changes) != 0 {
 		t.Fatalf("n2 receives the claim and plans %+v", back)
 	}
 	s.planners["n1"].SetClaims(back.Claims, s.now)
@@ -262,6 +263,29 @@ func TestOwnerInTheMajorityKeepsTheAddress(t *testing.T) {
 	fresh.planners["n2"].SetClaims(alone.Claims, s.now)
 	if p := fresh.planners["n2"].Plan(s.now); len(p.Claims) != 0 || p.Changes[0].New.Owner != "n1" {
 		t.Errorf("n2 has been restarted and does %+v", p)
+	}
+}
+
+func TestClaimBecomesWeakIfTheMajorityEndsJustAfterIt(t *testing.T) {
+	for after, weak := range map[time.Duration]bool{100 * time.Millisecond: true, time.Minute: false} {
+		s, n1, n2, _ := threeNodes(t)
+		s.service("shop", anywhere(vip))
+		s.all(func(p *node) { p.SetClaims(claimOf("n3", 3), s.now) })
+		s.agree(t)
+		s.now = s.now.Add(time.Minute)
+		s.all(func(p *node) { p.SetMembers([]network.Member{n1, n2}) })
+		s.agree(t)
+		heir := s.Decision("n1", vip).Owner
+		p := s.planners[heir]
+		if heir == "n3" || p.claim(vipAddr).Weak() {
+			t.Fatalf("the majority has lost n3, and has the claim %+v", p.claim(vipAddr))
+		}
+		s.now = s.now.Add(after)
+		p.SetMembers([]network.Member{p.Members[heir]})
+		plan := p.Plan(s.now)
+		if sent := len(plan.Claims) == 1 && plan.Claims[0].Weak(); sent != weak || len(plan.Changes) > 0 {
+			t.Errorf("%s is alone %v after its claim, and plans %+v", heir, after, plan)
+		}
 	}
 }
 

@@ -174,6 +174,10 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 		p.judge(a, now)
 		p.updateVacancy(a, now)
 	}
+	if a.hasMisjudgedMajority(p.cluster, now) {
+		a.claim = p.nextClaim(a, p.self)
+		out.Claims = append(out.Claims, a.claim)
+	}
 	f := p.fieldOf(a)
 	heir, why := p.heir(a, now), a.result.Why
 	if a.vacant != nil {

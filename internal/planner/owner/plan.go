@@ -235,7 +235,7 @@ func (p *Planner) Changed(c cluster.Changes) {
 	}
 	p.newQuestions = p.newQuestions || p.cluster.Members[p.self].Health.Steers // nodes that gossip has lost are probed, see markDead
 	for a := range p.timed {
-		if a.vacant != nil {
+		if a.vacant != nil || a.hasMisjudgedMajority(p.cluster, c.At) {
 			p.dirty[a.addr] = struct{}{}
 		}
 	}
