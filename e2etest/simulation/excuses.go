@@ -7,7 +7,6 @@ import (
 
 	"heraldlb.io/herald/e2etest/excuse"
 	"heraldlb.io/herald/e2etest/simulation/script"
-	"heraldlb.io/herald/internal/gossip"
 )
 
 // limit is a documented case in which some rules do not hold for an address.
@@ -64,7 +63,7 @@ var limits = []*limit{
 	{
 		excuse.Limit{Name: "an heir has lost the API server", Most: 3 * time.Second, Page: "ownership.md",
 			Quote: "An heir that has lost the API server may not know that it is one"},
-		[]Rule{Unanswered, Unserved}, func(s *service) bool { return slices.ContainsFunc(s.w.nodes, s.isMissedBy) },
+		[]Rule{Unanswered, Unserved}, (*service).hasOutdatedHeir,
 	},
 	{
 		excuse.Limit{Name: "an heir returns", Most: time.Second, Page: "ownership.md",
@@ -74,13 +73,13 @@ var limits = []*limit{
 	{
 		excuse.Limit{Name: "claims meet after a partition", Most: lookInterval, Page: "ownership.md",
 			Quote: "the address can move once more when the partition heals"},
-		[]Rule{Moved}, (*service).wasTakenInDoubt,
+		[]Rule{Moved}, func(s *service) bool { return s.wasTakenInDoubt() || s.hadNoMajority() },
 	},
 	lateUplink,
 	{
 		excuse.Limit{Name: "hand-over", Most: time.Second, Page: "architecture.md",
 			Quote: "at most one announces an address, except for less than a second during a move"},
-		[]Rule{Double}, func(*service) bool { return true },
+		[]Rule{Double}, (*service).mayMove,
 	},
 	{
 		excuse.Limit{Name: "a split network heals", Most: aftermath - time.Second, Page: "architecture.md",
@@ -91,11 +90,6 @@ var limits = []*limit{
 		excuse.Limit{Name: "containers are killed", Most: 3500 * time.Millisecond, Page: "layer2.md",
 			Quote: "its addresses move within five seconds"},
 		[]Rule{Unserved}, (*service).wasKilled,
-	},
-	{
-		excuse.Limit{Name: "containers are killed before a check", Most: gossip.DefaultRestartGrace, Page: "layer2.md",
-			Quote: "only a reachability check of a TCP port that passed before shows that"},
-		[]Rule{Unserved}, (*service).wasKilledUnchecked,
 	},
 }
 
@@ -134,6 +128,13 @@ func (s *service) isMissedBy(n *node) bool {
 	return n != nil && n.speaks() && n.lan.reachesCore() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.services[s], s.inAPI())
 }
 
+// hasOutdatedHeir reports whether a node that could take the address has missed a change of the Service or of a Node.
+func (s *service) hasOutdatedHeir() bool {
+	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
+		return s.couldGoTo(n) && (s.isMissedBy(n) || !n.reachesAPI() && !reflect.DeepEqual(n.process.api.nodes, s.w.nodesInAPI()))
+	})
+}
+
 // isBehindUplink reports whether a node on a switch without an uplink has the address.
 func (s *service) isBehindUplink() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
@@ -143,10 +144,6 @@ func (s *service) isBehindUplink() bool {
 
 func (s *service) wasKilled() bool {
 	return s.owner != nil && s.owner.has(script.Halt) && !s.owner.saidShutdown
-}
-
-func (s *service) wasKilledUnchecked() bool {
-	return s.wasKilled() && !slices.ContainsFunc(s.w.nodes, func(n *node) bool { return n.speaks() && n.process.reached[s] == s.owner })
 }
 
 // hasReturningHeir reports whether a node could take the address that clients could not reach a moment ago.
@@ -163,6 +160,12 @@ func (s *service) wasTakenInDoubt() bool {
 		hasHealed := from.internal.reaches(o.internal) && time.Since(gap.last) <= aftermath
 		return hasHealed && (s.former.since.After(gap.first) && s.former.isWeak || o != from && from.joined.After(gap.first))
 	})
+}
+
+// hadNoMajority reports whether the new owner has just had the address on its side of a partition, and the former one lacked the
+// majority on the other side.
+func (s *service) hadNoMajority() bool {
+	return time.Since(s.apart[s.owner]) <= aftermath && time.Since(s.former.owner.strayed) <= aftermath
 }
 
 // allCandidates reports whether some nodes could take the address, and something is true of each.
@@ -186,9 +189,11 @@ func (s *service) ownerHasLeft() bool {
 // needsStandIn reports whether other nodes may answer for the owner.
 func (s *service) needsStandIn() bool { return s.owner != nil && !s.owner.takesPart() }
 
-// wasSplit reports whether one of the nodes that answer has just been on another side of the clients' network.
+// wasSplit reports whether the address has just had an owner on another side of the clients' network, and a node from there answers.
 func (s *service) wasSplit() bool {
-	return slices.ContainsFunc(s.named, func(n *node) bool { return time.Since(s.apart[n]) <= aftermath })
+	hasAnsweredApart := func(n *node) bool { return time.Since(s.apart[n]) <= aftermath }
+	hasReturned := func(n *node) bool { return time.Since(n.offline) <= aftermath }
+	return slices.ContainsFunc(s.w.nodes, hasAnsweredApart) && slices.ContainsFunc(s.named, hasReturned)
 }
 
 func (s *service) lacksMajority() bool {
@@ -225,6 +230,11 @@ var planned = []script.Action{
 
 // noteChange is called when a step begins or ends. If it can interrupt an address, a failover may have to begin again.
 func (w *world) noteChange(step script.Step) {
+	for _, n := range w.nodes {
+		if slices.Contains(step.Nodes, n.name) {
+			n.hit = time.Now()
+		}
+	}
 	for _, s := range w.services {
 		if slices.Contains(planned, step.Action) || step.Service != "" && step.Service != s.name {
 			continue
@@ -244,7 +254,17 @@ func (w *world) count(used map[*limit]time.Duration) {
 	clear(used)
 }
 
+// isDisturbed reports whether the address is in a failover. A fault of other nodes is none while its owner can keep it.
 func (s *service) isDisturbed() bool {
-	foundNoHeir := s.ownerHasLeft() && s.allCandidates(func(n *node) bool { return n.has(script.Drain) })
-	return time.Since(s.disturbed) < aftermath || foundNoHeir || s.owner != nil && s.owner.abandoned
+	if s.owner != nil && s.owner.abandoned || s.foundNoHeir() {
+		return true
+	}
+	isHit := s.mayMove() || s.needsStandIn() || s.deleted() || time.Since(s.owner.hit) < aftermath
+	return isHit && time.Since(s.disturbed) < aftermath
+}
+
+// foundNoHeir reports whether the owner's speaker has stopped without a hand-over, because no other node was better.
+func (s *service) foundNoHeir() bool {
+	isNoBetter := func(n *node) bool { return n.has(script.Drain) || s.local && !s.hasPodOn(n) }
+	return s.ownerHasLeft() && s.allCandidates(isNoBetter)
 }

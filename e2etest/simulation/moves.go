@@ -36,11 +36,17 @@ func (s *service) movesWithoutCause() bool {
 		return false
 	}
 	s.w.result.Moves++
-	wasOwnerToo := s.apart[to].After(since) // on its side of a partition
 	lostItBetweenLooks := func(n *node) bool {
 		return n != to && !s.announced[n].Before(since.Add(aftermath)) && s.leaves[n].After(since)
 	}
-	return s.leaves[from].Before(since) && s.draws[to].Before(since) && !wasOwnerToo && !slices.ContainsFunc(s.w.nodes, lostItBetweenLooks)
+	return s.leaves[from].Before(since) && s.draws[to].Before(since) && !slices.ContainsFunc(s.w.nodes, lostItBetweenLooks)
+}
+
+// mayMove reports whether the address has no owner yet, or has just had a cause to move.
+func (s *service) mayMove() bool {
+	since := s.seen.Add(-aftermath)
+	draws := func(n *node) bool { return s.draws[n].After(since) }
+	return s.isNew || s.leaves[s.owner].After(since) || slices.ContainsFunc(s.w.nodes, draws)
 }
 
 // mayLeave reports whether a node is a worse owner than others can be. A fault that all nodes have makes none of them worse.
@@ -54,7 +60,7 @@ func (s *service) mayLeave(n *node) bool {
 	followsPods := s.local || s.w.script.Option != script.NoSteering
 	return slices.ContainsFunc(s.w.nodes, isConnectedBetter) ||
 		n.has(script.PowerOff, script.Pause, script.Halt, script.Cordon, script.Drain) ||
-		n.abandoned || lacksStandIn ||
+		n.hasReadCordon() || n.abandoned || lacksStandIn ||
 		followsPods && !s.hasPodOn(n)
 }
 
@@ -66,24 +72,20 @@ func (s *service) mayGoTo(n *node) bool {
 		s.wouldBalance(n)
 }
 
-// wouldBalance reports whether the owner has several addresses, and could give this one to a node with fewer.
+// wouldBalance reports whether the owner has several addresses that a node could have too, and that node has fewer of these.
 func (s *service) wouldBalance(n *node) bool {
 	if s.owner == nil || s.w.script.Option == script.NoSteering || !s.hasPodOn(n) {
 		return false
 	}
-	share := s.w.shareOf(s.owner)
-	if s.w.script.Stranger != "" {
-		share++ // the wire does not show which node waits for that address
-	}
-	return share > max(1, s.w.shareOf(n))
-}
-
-// shareOf returns how many addresses a node owns.
-func (w *world) shareOf(n *node) (count int) {
-	for _, s := range w.services {
-		if s.owner == n && !s.isNew {
-			count++
+	shares := map[*node]int{}
+	for _, o := range s.w.services {
+		switch {
+		case !o.hasPodOn(s.owner) || !o.hasPodOn(n):
+		case o.name == s.w.script.Stranger: // the wire does not show which node waits for this address
+			shares[s.owner]++
+		case !o.isNew:
+			shares[o.owner]++
 		}
 	}
-	return count
+	return shares[s.owner] > max(1, shares[n])
 }

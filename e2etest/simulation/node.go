@@ -75,6 +75,9 @@ func (n *node) speaks() bool { return n.process != nil && !n.process.paused && !
 // takesPart reports whether it has also finished its start.
 func (n *node) takesPart() bool { return n.speaks() && n.process.isReady() }
 
+// hasReadCordon reports whether the speaker last read that its node is cordoned.
+func (n *node) hasReadCordon() bool { return n.process != nil && n.process.api.nodes[n.name].Cordoned }
+
 // reconcile starts, stops, pauses and informs the speaker, as the steps in force demand.
 func (n *node) reconcile() {
 	if n.has(script.PowerOff, script.Halt) {
@@ -127,7 +130,6 @@ type process struct {
 	unsent  []func() // see send
 
 	api          *apiClient
-	reached      map[*service]*node // through which its last good reachability check went
 	sockets      []*packetSocket
 	gossip       *gossipPort // nil while it is closed
 	linksChanged func()
@@ -138,7 +140,6 @@ func (n *node) start() {
 	p := &process{node: n, started: n.w.now(), resumed: sync.NewCond(&n.w.mu), linksChanged: func() {}}
 	n.process, p.api = p, newAPIClient(p)
 	n.saidShutdown, p.isReady = false, func() bool { return false }
-	p.reached = map[*service]*node{}
 	p.alive, p.end = context.WithCancel(context.Background())
 	ctx, terminate := context.WithCancel(p.alive)
 	p.terminate = terminate

@@ -12,6 +12,7 @@ import (
 type past struct {
 	attended  time.Duration    // when its speaker last took part
 	abandoned bool             // see updateAbandoned
+	hit       time.Time        // when a step for it last began or ended
 	joined    time.Time        // when its last speaker finished its start
 	offline   time.Time        // when clients last could not reach it
 	strayed   time.Time        // when they last could, but it had no majority

@@ -22,9 +22,7 @@ func (c checker) Connect(_ string, targets []reach.Target) (results []reach.Resu
 	c.w.locked(func() {
 		for _, t := range targets {
 			result := reach.Result{Answered: t.Flows}
-			if n, s := c.w.nodeWith(t.Via), c.w.serviceAt(t.Addr); c.lan.reaches(n.lan) && s.isForwardedBy(n) {
-				c.reached[s] = n
-			} else {
+			if n, s := c.w.nodeWith(t.Via), c.w.serviceAt(t.Addr); !c.lan.reaches(n.lan) || !s.isForwardedBy(n) {
 				result, takes = reach.Result{Silent: t.Flows}, connectTimeout
 			}
 			results = append(results, result)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,7 +58,7 @@ func check(t *testing.T, text string, tally *excuse.Tally) Result {
 	switch {
 	case result.Broken == "" && s.Fails != "":
 		t.Errorf(`the script no longer breaks the rule %q: delete its line "fails"`, s.Fails)
-	case string(result.Broken) != s.Fails:
+	case !slices.Contains(strings.Split(s.Fails, ","), string(result.Broken)):
 		t.Errorf("%s\n%v", result.Message, s)
 	case s.Fails != "":
 		t.Log("expected to fail:", result.Message)

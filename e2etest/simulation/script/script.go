@@ -15,7 +15,7 @@ type Script struct {
 	Networks int    // with 2, gossip, pods and the API server use Management
 	Option   Option // empty for the defaults
 	Stranger string // a Service whose address another host has from the start, or empty
-	Fails    string // the rule that Herald is known to break here, or empty
+	Fails    string // the rules of which Herald is known to break one here, separated by commas; or empty
 	Plays    int    // how often to play it, if its outcome depends on a race; 0 for once
 	Steps    []Step // sorted by time
 }
