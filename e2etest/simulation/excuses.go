@@ -165,7 +165,7 @@ func (s *service) wasTakenInDoubt() bool {
 // hadNoMajority reports whether the new owner has just had the address on its side of a partition, and the former one lacked the
 // majority on the other side.
 func (s *service) hadNoMajority() bool {
-	return time.Since(s.apart[s.owner]) <= aftermath && time.Since(s.former.owner.strayed) <= aftermath
+	return time.Since(s.apart[s.owner]) <= aftermath && time.Since(s.former.owner.doubtful) <= aftermath
 }
 
 // allCandidates reports whether some nodes could take the address, and something is true of each.
@@ -200,11 +200,11 @@ func (s *service) lacksMajority() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && !n.seesMajority() })
 }
 
-// seesMajority is hasMajority without the nodes whose speakers have been given up.
+// seesMajority is hasMajority without the nodes whose speakers have been given up, or have reported a shutdown.
 func (n *node) seesMajority() bool {
 	seen := 0
 	for _, o := range n.w.nodes {
-		if o == n || n.internal.reaches(o.internal) && !o.abandoned {
+		if o == n || n.internal.reaches(o.internal) && !o.abandoned && !o.saidShutdown {
 			seen++
 		}
 	}

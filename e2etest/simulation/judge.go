@@ -38,7 +38,7 @@ type record struct {
 	seen   time.Time // when that node was last named
 	isNew  bool      // no node was named since the Service was created
 
-	apart     map[*node]time.Time // when a node was last named by an answer that could not reach the clients
+	apart     map[*node]time.Time // when a node was last named by a frame that could not reach the clients
 	announced map[*node]time.Time // when an announcement last named it
 	leaves    map[*node]time.Time // when the address last had a cause to leave a node
 	draws     map[*node]time.Time // and to go to one
@@ -84,16 +84,17 @@ func (w *world) observe(from *port, frame []byte) {
 	}
 	s, named := w.services[at], w.nodeWith(network.MAC(packet.SenderHardwareAddr))
 	answersJudge, isHeard := network.MAC(frame) == from.mac, from.reaches(w.client)
-	if network.MAC(frame) == broadcast && isHeard {
+	isAnnouncement := network.MAC(frame) == broadcast
+	if isAnnouncement && isHeard {
 		s.announced[named] = time.Now()
 	}
 	switch {
-	case answersJudge && !isHeard:
+	case (answersJudge || isAnnouncement) && !isHeard:
 		s.apart[named] = time.Now()
 	case answersJudge && !slices.Contains(s.named, named):
 		s.named = append(s.named, named)
 	case w.nodeWith(network.MAC(frame)) == nil && isHeard && s.name == w.script.Stranger:
-		if network.MAC(frame) == broadcast && time.Since(from.node.offline) <= lateUplink.Most+lookInterval {
+		if isAnnouncement && time.Since(from.node.offline) <= lateUplink.Most+lookInterval {
 			w.tally.Add(lateUplink.Limit, lateUplink.Most)
 		} else {
 			s.breaks(Foreign)

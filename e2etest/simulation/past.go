@@ -16,6 +16,7 @@ type past struct {
 	joined    time.Time        // when its last speaker finished its start
 	offline   time.Time        // when clients last could not reach it
 	strayed   time.Time        // when they last could, but it had no majority
+	doubtful  time.Time        // when it last saw no majority of speakers
 	apartFrom map[*node]period // when it last could not gossip with each node; with itself if it was suspended or cut off
 }
 
@@ -28,6 +29,9 @@ func (n *node) updatePast() {
 	n.updateAbandoned()
 	if n.speaks() && !n.takesPart() {
 		n.joined = now
+	}
+	if !n.seesMajority() {
+		n.doubtful = now
 	}
 	if !n.lan.reachesCore() {
 		n.offline = now
