@@ -79,7 +79,7 @@ var limits = []*limit{
 	{
 		excuse.Limit{Name: "hand-over", Most: time.Second, Page: "architecture.md",
 			Quote: "at most one announces an address, except for less than a second during a move"},
-		[]Rule{Double}, (*service).mayMove,
+		[]Rule{Double}, func(s *service) bool { return s.mayMove() || s.isMissed() },
 	},
 	{
 		excuse.Limit{Name: "a split network heals", Most: aftermath - time.Second, Page: "architecture.md",

@@ -140,9 +140,10 @@ func (s *service) judge() {
 	// With policy Cluster, no node can know better than the majority which pods work.
 	isBetter := func(n *node) bool { return s.couldGoTo(n) && (s.local || n.hasMajority()) }
 	misleads := func(n *node) bool { return !s.servedBy(n) && !slices.Contains(s.named, n) }
+	isAnnouncing := func(n *node) bool { return time.Since(s.announced[n]) <= 2*latency } // the frame has not arrived yet
 	s.check(Unanswered, !answered && slices.ContainsFunc(s.w.nodes, s.couldGoTo))
 	s.check(Unserved, answered && !served && slices.ContainsFunc(s.w.nodes, isBetter))
-	s.check(Stale, served && slices.ContainsFunc(s.cached(), misleads))
+	s.check(Stale, served && slices.ContainsFunc(s.cached(), misleads) && !slices.ContainsFunc(s.named, isAnnouncing))
 	s.check(Double, len(s.named) > 1)
 	s.check(Deleted, s.deleted() && len(s.named) > 0)
 	s.check(Moved, s.movesWithoutCause())
