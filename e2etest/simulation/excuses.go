@@ -254,7 +254,7 @@ func (w *world) count(used map[*limit]time.Duration) {
 	clear(used)
 }
 
-// isDisturbed reports whether the address is in a failover. A fault of other nodes is none while its owner can keep it.
+// isDisturbed reports whether the address is in a failover. Faults of other nodes do not count while the owner can keep it.
 func (s *service) isDisturbed() bool {
 	if s.owner != nil && s.owner.abandoned || s.foundNoHeir() {
 		return true
