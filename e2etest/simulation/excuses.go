@@ -79,7 +79,7 @@ var limits = []*limit{
 	{
 		excuse.Limit{Name: "hand-over", Most: time.Second, Page: "architecture.md",
 			Quote: "at most one announces an address, except for less than a second during a move"},
-		[]Rule{Double}, func(s *service) bool { return s.mayMove() || s.isMissed() },
+		[]Rule{Double}, (*service).isHandedOver,
 	},
 	{
 		excuse.Limit{Name: "a split network heals", Most: aftermath - time.Second, Page: "architecture.md",
@@ -135,6 +135,12 @@ func (s *service) hasOutdatedHeir() bool {
 	})
 }
 
+// isHandedOver reports whether the address has a cause to move, or has just had one to leave a node that still answers.
+func (s *service) isHandedOver() bool {
+	isLeaving := func(n *node) bool { return time.Since(s.leaves[n]) <= aftermath }
+	return s.mayMove() || s.isMissed() || slices.ContainsFunc(s.named, isLeaving)
+}
+
 // isBehindUplink reports whether a node on a switch without an uplink has the address.
 func (s *service) isBehindUplink() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
@@ -146,9 +152,13 @@ func (s *service) wasKilled() bool {
 	return s.owner != nil && s.owner.has(script.Halt) && !s.owner.saidShutdown
 }
 
-// hasReturningHeir reports whether a node could take the address that clients could not reach a moment ago.
+// hasReturningHeir reports whether a node could take the address that clients could not reach a moment ago, or whose speaker
+// has hung with it.
 func (s *service) hasReturningHeir() bool {
-	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && time.Since(n.offline) <= aftermath/2 })
+	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
+		hasHung := n == s.former.owner && time.Since(n.apartFrom[n].last) <= aftermath/2
+		return s.couldGoTo(n) && (time.Since(n.offline) <= aftermath/2 || hasHung)
+	})
 }
 
 // wasTakenInDoubt reports whether the former owner claimed the address in a partition that has just healed, and either had no
@@ -189,11 +199,11 @@ func (s *service) ownerHasLeft() bool {
 // needsStandIn reports whether other nodes may answer for the owner.
 func (s *service) needsStandIn() bool { return s.owner != nil && !s.owner.takesPart() }
 
-// wasSplit reports whether the address has just had an owner on another side of the clients' network, and a node from there answers.
+// wasSplit reports whether the address has just had an owner on another side of the clients' network, and a node from there gets clients.
 func (s *service) wasSplit() bool {
 	hasAnsweredApart := func(n *node) bool { return time.Since(s.apart[n]) <= aftermath }
 	hasReturned := func(n *node) bool { return time.Since(n.offline) <= aftermath }
-	return slices.ContainsFunc(s.w.nodes, hasAnsweredApart) && slices.ContainsFunc(s.named, hasReturned)
+	return slices.ContainsFunc(s.w.nodes, hasAnsweredApart) && slices.ContainsFunc(slices.Concat(s.named, s.cached()), hasReturned)
 }
 
 func (s *service) lacksMajority() bool {

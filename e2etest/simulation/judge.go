@@ -132,6 +132,7 @@ func (s *service) traceAnswers() {
 }
 
 func (s *service) judge() {
+	s.updateCauses()
 	answered := slices.ContainsFunc(s.named, func(n *node) bool { return n.lan.reachesCore() })
 	served := slices.ContainsFunc(s.named, s.servedBy)
 	if served {

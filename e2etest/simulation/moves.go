@@ -10,8 +10,8 @@ import (
 // aftermath is how long a move can follow a cause that has passed. The sides of a partition take that long to find each other.
 const aftermath = 5 * time.Second
 
-// movesWithoutCause updates the owner, and reports whether it has just changed for no reason that the manual gives.
-func (s *service) movesWithoutCause() bool {
+// updateCauses notes which nodes the address may leave now, and to which it may go.
+func (s *service) updateCauses() {
 	for _, n := range s.w.nodes {
 		if s.mayLeave(n) {
 			s.leaves[n] = time.Now()
@@ -20,13 +20,17 @@ func (s *service) movesWithoutCause() bool {
 			s.draws[n] = time.Now()
 		}
 	}
+}
+
+// movesWithoutCause updates the owner, and reports whether it has just changed for no reason that the manual gives.
+func (s *service) movesWithoutCause() bool {
 	if s.deleted() {
 		s.isNew = true
 	}
 	if s.deleted() || len(s.named) != 1 {
 		return false
 	}
-	from, to, since := s.owner, s.named[0], s.seen.Add(-aftermath)
+	from, to, last, since := s.owner, s.named[0], s.seen, s.seen.Add(-aftermath)
 	wasNew := s.isNew
 	s.seen, s.isNew = time.Now(), false
 	if wasNew || from != to {
@@ -37,7 +41,8 @@ func (s *service) movesWithoutCause() bool {
 	}
 	s.w.result.Moves++
 	lostItBetweenLooks := func(n *node) bool {
-		return n != to && !s.announced[n].Before(since.Add(aftermath)) && s.leaves[n].After(since)
+		hadIt := !s.announced[n].Before(last) || !s.apart[n].Before(last) && s.draws[n].After(since)
+		return n != to && hadIt && s.leaves[n].After(since)
 	}
 	return s.leaves[from].Before(since) && s.draws[to].Before(since) && !slices.ContainsFunc(s.w.nodes, lostItBetweenLooks)
 }
