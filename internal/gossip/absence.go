@@ -69,7 +69,14 @@ type absence struct {
 	ctx    context.Context // done when the absence has ended or the grace is over
 	cancel context.CancelFunc
 
-	doubted chan struct{} // another member has probed the node without an answer
+	misses  int           // probes in a row without an answer
+	doubted chan struct{} // see doubt
+}
+
+// doubt makes this member probe the node at once. The reason for the doubt counts as a first probe without an answer.
+func (a *absence) doubt() {
+	a.misses = max(a.misses, 1)
+	idle.Notify(a.doubted)
 }
 
 // nodeProbe is the probe of one node. present is valid after done is closed.
@@ -309,25 +316,44 @@ func (s *absences) monitor(a *absence) {
 			s.expire(a, "it did not come back in time")
 			return
 		case <-a.doubted:
-			misses = max(misses, 1)
 		case <-tick.C:
 		}
-		s.mu.Lock()
-		node, addr := a.member.Node, a.member.Addr
-		probing := misses > 0 || s.isMonitor(node)
-		s.mu.Unlock()
-		if !probing {
-			continue
-		}
-		if s.cfg.Answers(monitorInterval, addr) {
-			misses = 0
-			continue
-		}
-		if misses++; misses == 1 {
-			s.outbox.requestProbe(node)
-		}
+		misses = s.probeAbsent(a)
 	}
 	s.expire(a, "its node no longer answers")
+}
+
+// probeAbsent probes a node if this member is its monitor or doubts it, and returns its misses. s.mu must not be held.
+func (s *absences) probeAbsent(a *absence) int {
+	s.mu.Lock()
+	node, addr := a.member.Node, a.member.Addr
+	probing := a.misses > 0 || s.isMonitor(node)
+	s.mu.Unlock()
+	if !probing {
+		return 0
+	}
+	answers := s.cfg.Answers(monitorInterval, addr)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case !answers:
+		if a.misses++; a.misses == 1 {
+			s.outbox.requestProbe(node)
+		}
+	case a.misses > 0:
+		a.misses = 0
+		idle.Notify(s.changed)
+	}
+	return a.misses
+}
+
+// doubtAll doubts all members that are away. They send no heartbeats, so they may be cut off together with a member that does.
+func (s *absences) doubtAll() {
+	for _, a := range s.byNode {
+		if a.phase == away {
+			a.doubt()
+		}
+	}
 }
 
 // expire ends an absence without a return of the member, which loses its addresses. It has no effect if the absence has

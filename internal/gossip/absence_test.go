@@ -360,6 +360,32 @@ func TestAbsenceEndsWhenTheNodeDies(t *testing.T) {
 	})
 }
 
+// n3 stops answering. If this node is cut off, the absent n2 must not count toward its majority either.
+func TestAbsentMemberIsSuspectedWithAnotherUntilItsNodeAnswers(t *testing.T) {
+	for isCutOff, want := range map[bool]string{false: "[n3]", true: "[n2 n3]"} {
+		synctest.Test(t, func(t *testing.T) {
+			answers := func(within time.Duration, _ ...netip.AddrPort) bool {
+				if isCutOff {
+					time.Sleep(within)
+				}
+				return !isCutOff
+			}
+			r := New(Config{Node: "n1", Answers: answers}, log.NewNopLogger(), prometheus.NewRegistry())
+			defer time.Sleep(time.Second) // for the probes to end
+			defer r.absences.endAll()
+			reportHealth(r, "n2", Health{Restarting: true, Interfaces: eth0})
+			memberLeaves(r, "n2")
+			health := meta{Health: Health{Interfaces: eth0}, instance: 1}.encode(512)
+			r.membership.NotifyJoin(&memberlist.Node{Name: "n3", Addr: net.IPv4(192, 0, 2, 13), Port: 7947, DMax: speaksHeartbeats, Meta: health})
+			r.membership.handleSuspicion("n3")
+			synctest.Wait()
+			if got := fmt.Sprint(slices.Sorted(slices.Values(r.Suspected()))); got != want {
+				t.Errorf("cut off: %t. It suspects %s, want %s", isCutOff, got, want)
+			}
+		})
+	}
+}
+
 // A busy member is late, answers, and then its node dies.
 func TestProbeOfAnEarlierSuspicionDoesNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

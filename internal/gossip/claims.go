@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"cmp"
+	"math/bits"
 	"net/netip"
 	"slices"
 	"sync"
@@ -32,7 +33,8 @@ func valid(c Claim) bool {
 type registers struct {
 	now func() time.Time // must have a monotonic clock reading
 
-	digest atomic.Uint64 // of the claims that are not forgotten
+	digest  atomic.Uint64 // of the claims that are not forgotten
+	checked atomic.Uint64 // the same, of those that are Checked
 
 	mu      sync.Mutex
 	entries map[netip.Addr]*register
@@ -128,7 +130,11 @@ func (t *registers) set(c Claim, e *register) bool {
 
 // toggleDigest adds a claim to the digest or removes it.
 func (t *registers) toggleDigest(c Claim) {
-	t.digest.Store(t.digest.Load() ^ hashClaim(c))
+	hash := hashClaim(c)
+	t.digest.Store(t.digest.Load() ^ hash)
+	if c.Checked {
+		t.checked.Store(t.checked.Load() ^ bits.Reverse64(hash)) // the same hash would cancel the claim out
+	}
 }
 
 // forget deletes the claims for some addresses.

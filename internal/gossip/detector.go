@@ -124,7 +124,7 @@ func (d *detector) update(m record, now time.Time) {
 	if p.instance != m.instance {
 		p.instance, p.count, p.received = m.instance, 0, 1 // counts begin at 1
 	}
-	p.addr, p.beats = memberlist.Address{Addr: m.Addr.String(), Name: m.Node}, m.beats
+	p.addr, p.beats = memberlist.Address{Addr: m.Addr.String(), Name: m.Node}, m.protocol >= speaksHeartbeats
 	d.setInOrder(p, p.beats)
 }
 

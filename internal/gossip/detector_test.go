@@ -9,7 +9,7 @@ import (
 func TestDetector(t *testing.T) {
 	start := time.Now()
 	at := func(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }
-	failed := record{Member: Member{Node: "n2"}, instance: 1, beats: true}
+	failed := record{Member: Member{Node: "n2"}, instance: 1, protocol: speaksHeartbeats}
 	newDetector := func() *detector {
 		d := &detector{self: "n1", joined: true, tuning: profiles[DetectFast], peers: map[string]*liveness{}}
 		d.update(failed, at(0))
@@ -68,7 +68,7 @@ func TestDetector(t *testing.T) {
 func TestUnreadAnswersCount(t *testing.T) {
 	now := time.Now()
 	d := &detector{self: "n1", joined: true, tuning: profiles[DetectFast], peers: map[string]*liveness{}}
-	d.update(record{Member: Member{Node: "n2"}, instance: 1, beats: true}, now)
+	d.update(record{Member: Member{Node: "n2"}, instance: 1, protocol: speaksHeartbeats}, now)
 	d.assign()
 	for i, step := range []struct{ unread, suspected bool }{
 		{true, false}, {true, false}, {false, false}, {false, false}, // it sends its first request three times

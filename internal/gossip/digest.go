@@ -25,7 +25,11 @@ func hashMember(node string, content []byte) uint64 {
 	return h.Sum64()
 }
 
-// hashClaim leaves out Checked, so that members of earlier builds have the same digest.
+// digestsChecks is the first version of memberlist's delegate protocol whose digest shows which claims are Checked. While the
+// ring has a member of an earlier version, all members leave that out.
+const digestsChecks = 2
+
+// hashClaim leaves out Checked.
 func hashClaim(c Claim) uint64 {
 	h := fnv.New64a()
 	a := c.Addr.As16()

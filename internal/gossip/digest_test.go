@@ -5,6 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-kit/log"
+	"github.com/hashicorp/memberlist"
+	"github.com/prometheus/client_golang/prometheus"
+
 	"heraldlb.io/herald/e2etest/virtual"
 )
 
@@ -51,6 +55,19 @@ func TestEqualDigestOfAnotherMemberHidesNoDifference(t *testing.T) {
 	}
 	if !due {
 		t.Error("no exchange is due")
+	}
+}
+
+func TestDigestShowsChecksUnlessAMemberOfAnEarlierBuildLeavesThemOut(t *testing.T) {
+	for protocol, wantSame := range map[uint8]bool{speaksHeartbeats: true, digestsChecks: false} {
+		r := New(Config{Node: "n1"}, log.NewNopLogger(), prometheus.NewRegistry())
+		r.membership.NotifyJoin(&memberlist.Node{Name: "n2", Addr: []byte{192, 0, 2, 12}, Port: 7947, DMax: protocol})
+		r.claims.merge(Claim{Addr: vip, Node: "n2", Epoch: 3})
+		before := r.digest()
+		r.claims.merge(Claim{Addr: vip, Node: "n2", Epoch: 3, Checked: true})
+		if isSame := r.digest() == before; isSame != wantSame {
+			t.Errorf("with a member of protocol %d, the digest stays the same: %t", protocol, isSame)
+		}
 	}
 }
 

@@ -47,7 +47,7 @@ func (s *membership) NotifyUpdate(n *memberlist.Node) {
 	idle.Notify(s.broadcasts)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := record{Member: Member{Node: n.Name, Addr: netip.AddrPortFrom(ip.Unmap(), n.Port)}, beats: n.DMax >= speaksHeartbeats, excerpt: reported.excerpt, hash: hashMember(n.Name, n.Meta)}
+	m := record{Member: Member{Node: n.Name, Addr: netip.AddrPortFrom(ip.Unmap(), n.Port)}, protocol: n.DMax, excerpt: reported.excerpt, hash: hashMember(n.Name, n.Meta)}
 	m.apply(reported)
 	if p := s.detector.peers[n.Name]; p != nil && p.lost != nil && p.lost.instance == m.instance {
 		m.addKnown(*p.lost) // the update comes from others, and is no sign of life
@@ -120,6 +120,13 @@ func (s *membership) count() {
 	_, s.detector.joined = s.members[s.cfg.Node]
 	s.detector.assign()
 	s.metrics.members.Set(float64(len(s.members)))
+	var earlier int32
+	for _, m := range s.members {
+		if m.protocol < digestsChecks {
+			earlier++
+		}
+	}
+	s.earlier.Store(earlier)
 }
 
 // run sends heartbeats and monitors those of other members until ctx is done. One timer serves both, to wake up less
@@ -150,6 +157,7 @@ func (s *membership) due(now time.Time) (out []outgoing) {
 	for _, node := range suspected {
 		s.outbox.requestProbe(node)
 		s.absences.probe(node, s.members[node].Addr)
+		s.absences.doubtAll()
 		idle.Notify(s.suspicions)
 	}
 	for _, node := range lost {
@@ -296,7 +304,7 @@ func (s *membership) handleSuspicion(node string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a := s.absences.byNode[node]; a != nil {
-		idle.Notify(a.doubted)
+		a.doubt()
 	}
 	if m, alive := s.members[node]; alive && node != s.cfg.Node {
 		s.absences.probe(node, m.Addr)
@@ -308,6 +316,7 @@ func (s *membership) handleSuspicion(node string) {
 func (s *membership) suspect(node string) {
 	now := time.Now()
 	if s.detector.suspect(node, now) {
+		s.absences.doubtAll()
 		idle.Notify(s.suspicions)
 		s.schedule(now)
 	}

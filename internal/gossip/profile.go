@@ -145,7 +145,7 @@ func (t tuning) config() *memberlist.Config {
 	c.TCPTimeout = t.streamTimeout
 	c.UDPBufferSize = packetSize
 	c.HandoffQueueDepth = queueDepth
-	c.DelegateProtocolMax = speaksHeartbeats
+	c.DelegateProtocolMax = digestsChecks
 	// A lost UDP packet must not look like a failure, so failed probes are repeated by TCP.
 	c.DisableTcpPings = false
 	// Compression does not shorten packets of this size, and costs an idle member a third of its CPU time.

@@ -207,13 +207,18 @@ func (r *Ring) Nodes() (members, unattendedNodes []Member) {
 func (r *Ring) Changed() <-chan struct{} { return r.changed }
 
 // Suspected returns the members that have stopped answering, in any order: those that may soon be lost, and those that were lost a
-// moment ago.
+// moment ago. Of a member that is away, only the answers of its kernel count.
 func (r *Ring) Suspected() (nodes []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, p := range r.membership.detector.monitored {
-		if p.suspected() {
+		if a := r.absences.of(p.addr.Name); p.suspected() && (a == nil || a.phase != away) {
 			nodes = append(nodes, p.addr.Name)
+		}
+	}
+	for node, a := range r.absences.byNode {
+		if a.phase == away && a.misses > 0 {
+			nodes = append(nodes, node)
 		}
 	}
 	return nodes

@@ -27,6 +27,7 @@ type state struct {
 	ml      atomic.Pointer[memberlist.Memberlist] // nil until it has started
 
 	memberDigest atomic.Uint64 // of the live members and those that are away
+	earlier      atomic.Int32  // how many live members have a protocol before digestsChecks
 
 	mu       sync.Mutex        // never held during a call of memberlist, which calls back
 	members  map[string]record // live ones
@@ -50,7 +51,7 @@ type record struct {
 	excerptOnly bool   // only an excerpt is known, which is not enough to evaluate the member
 	parts       *parts // of a newer revision, received so far
 	hash        uint64 // of its metadata
-	beats       bool   // it sends heartbeats; earlier versions do not
+	protocol    uint8  // the highest version of memberlist's delegate protocol that it speaks
 }
 
 func (s *state) setReady(err error) {
@@ -135,7 +136,13 @@ func (s *state) isMonitor(node string) bool {
 }
 
 // digest returns the digest of the members and claims.
-func (s *state) digest() uint64 { return s.memberDigest.Load() ^ s.claims.digest.Load() }
+func (s *state) digest() uint64 {
+	digest := s.memberDigest.Load() ^ s.claims.digest.Load()
+	if s.earlier.Load() == 0 {
+		digest ^= s.claims.checked.Load()
+	}
+	return digest
+}
 
 // changeDigest replaces the hash of a fact in the digest; 0 stands for none. s.mu must be held.
 func (s *state) changeDigest(before, now uint64) {
