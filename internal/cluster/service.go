@@ -32,9 +32,9 @@ type Service struct {
 	Ports      []int32
 	Listed     []Listed // all endpoints, sorted by address
 
-	TCPPorts  []uint16       // that other nodes may try
-	Clients   []netip.Prefix // that may connect; nil for all
-	Unreached bool           // other nodes do not reach the Service, as its condition says
+	TCPPorts []uint16       // that other nodes may try
+	Clients  []netip.Prefix // that may connect; nil for all
+	Checks   Checks
 
 	// Egress is what the Service requests for connections of its pods out of the cluster; "" if the pool decides.
 	Egress v1beta1.EgressPolicy
@@ -46,6 +46,25 @@ type Service struct {
 	notTCP   bool              // it has a port of another protocol
 	local    bool              // externalTrafficPolicy is Local
 	selector bool              // it has one
+}
+
+// Checks is what the condition of a Service says about its reachability checks.
+type Checks uint8
+
+const (
+	ChecksPass         Checks = iota // or there were none yet
+	ChecksInconclusive               // the Service may work at a port that is not tried
+	ChecksFail
+)
+
+func checksOf(reachable *metav1.Condition) Checks {
+	switch {
+	case reachable == nil || reachable.Status == metav1.ConditionTrue:
+		return ChecksPass
+	case reachable.Status == metav1.ConditionFalse:
+		return ChecksFail
+	}
+	return ChecksInconclusive
 }
 
 // Backends are the nodes that can serve the traffic of one address family.
@@ -107,8 +126,7 @@ func ServiceOf(svc *corev1.Service, observes bool) Service {
 			out.Clients = append(out.Clients, p)
 		}
 	}
-	reachable := service.Reachable(svc)
-	out.Unreached = reachable != nil && reachable.Status == metav1.ConditionFalse
+	out.Checks = checksOf(service.Reachable(svc))
 	return out
 }
 
@@ -155,7 +173,7 @@ func (b Backends) endsOn(node string) bool {
 
 func (s Service) equal(o Service) bool {
 	return s.UID == o.UID && s.Affinity == o.Affinity && s.Egress == o.Egress && maps.Equal(s.Pods, o.Pods) && maps.Equal(s.Servers, o.Servers) && slices.Equal(s.Ports, o.Ports) &&
-		slices.Equal(s.TCPPorts, o.TCPPorts) && slices.Equal(s.Clients, o.Clients) && s.Unreached == o.Unreached &&
+		slices.Equal(s.TCPPorts, o.TCPPorts) && slices.Equal(s.Clients, o.Clients) && s.Checks == o.Checks &&
 		s.notTCP == o.notTCP && s.local == o.local &&
 		slices.Equal(s.Listed, o.Listed) && s.SameNode == o.SameNode && maps.Equal(s.udp, o.udp) && slices.Equal(s.OnNodes, o.OnNodes) &&
 		slices.Equal(s.Held, o.Held) && s.IPv4.equal(o.IPv4) && s.IPv6.equal(o.IPv6) && maps.Equal(s.Labels, o.Labels)

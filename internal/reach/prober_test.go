@@ -228,16 +228,18 @@ func TestOwnerServesFlowsThatSteeringBringsBack(t *testing.T) {
 	})
 }
 
-func TestAbsentOwnerHasStoppedOnlyIfItServedBefore(t *testing.T) {
+func TestAbsentOwnerHasStoppedUnlessItsChecksFailedBefore(t *testing.T) {
 	for _, c := range []struct {
 		story                         string
 		absent                        string
+		tried                         time.Duration
 		silentBefore, silentNow, want bool
 	}{
-		{"its containers are killed", "n2", false, true, true},
-		{"only its speaker restarts", "n2", false, false, false},
-		{"a firewall has always dropped the checks", "n2", true, true, false},
-		{"its speaker runs", "", false, true, false},
+		{"its containers are killed", "n2", time.Minute, false, true, true},
+		{"they are killed before the first check", "n2", time.Second, false, true, true},
+		{"only its speaker restarts", "n2", time.Minute, false, false, false},
+		{"a firewall has always dropped the checks", "n2", time.Minute, true, true, false},
+		{"its speaker runs", "", time.Minute, false, true, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, l, wish := newFake(1)
@@ -245,7 +247,7 @@ func TestAbsentOwnerHasStoppedOnlyIfItServedBefore(t *testing.T) {
 			l.silent[key.Addr] = c.silentBefore
 			go p.Run(t.Context())
 			p.Set(wish, time.Minute)
-			time.Sleep(time.Minute)
+			time.Sleep(c.tried)
 
 			l.mu.Lock()
 			l.silent[key.Addr] = c.silentNow

@@ -13,6 +13,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/reports"
@@ -72,10 +73,11 @@ func (d *diagnosisPart) finish() {
 
 func (d *diagnosisPart) update(c *changes) time.Time {
 	for key, svc := range c.Services {
-		if _, known := d.failing[key]; svc.Unreached == known {
+		fails := svc.Checks == cluster.ChecksFail
+		if _, known := d.failing[key]; fails == known {
 			continue
 		}
-		if svc.Unreached {
+		if fails {
 			d.failing[key] = time.Time{}
 		} else {
 			delete(d.failing, key)

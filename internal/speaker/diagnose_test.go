@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
 )
@@ -56,7 +57,7 @@ func TestOnlyWhatTheTrafficPassesIsBlamed(t *testing.T) {
 			if c.local {
 				service = local("n1", "192.0.2.100")
 			}
-			service.Unreached = true
+			service.Checks = cluster.ChecksFail
 			w.serve("web", service)
 			time.Sleep(2 * diagnoseEvery)
 			synctest.Wait()

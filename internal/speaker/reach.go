@@ -233,11 +233,14 @@ func (r *reachPart) attempts(addr netip.Addr, wish map[reach.Key]reach.Attempt) 
 	if skipped != "" || !w.witness && !requested {
 		return
 	}
-	a := w.Attempt
 	if requested {
-		a.Request = r.request.id
+		w.Request = r.request.id
 	}
 	for _, key := range w.services {
+		a := w.Attempt
+		if r.state.Services[key].Checks != cluster.ChecksPass {
+			a.Absent = "" // another failure would say nothing about the owner
+		}
 		if a.Ports = r.portsOf(key, a.Source); a.Ports.Any() || a.Ask {
 			wish[reach.Key{Service: key, Addr: addr}] = a
 		}

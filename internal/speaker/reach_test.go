@@ -2,6 +2,7 @@ package speaker
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -115,6 +116,30 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 }
 
 // With policy Local and no pod here, this node announces nothing that the session would change.
+// This speaker may just have started, so only the Service's condition shows that a firewall has always dropped the checks.
+func TestServiceWhoseChecksDoNotPassSaysNothingAboutItsAbsentOwner(t *testing.T) {
+	for checks, want := range map[cluster.Checks]string{cluster.ChecksPass: "n2", cluster.ChecksInconclusive: "", cluster.ChecksFail: ""} {
+		synctest.Test(t, func(t *testing.T) {
+			driver := &fakeReach{}
+			w := newWorldWith(t, func(l *Loop) { l.TryAddresses(driver) })
+			svc := anywhere("192.0.2.100")
+			svc.TCPPorts, svc.Checks = []uint16{80}, checks
+			w.serve("web", svc)
+			eth0 := on("eth0", "192.0.2.0/24")
+			eth0.MAC, eth0.IPv4 = network.MAC{2, 0, 0, 0, 0, 2}, netip.MustParseAddr("192.0.2.12")
+			n2 := alive("n2", eth0)
+			n2.Away = true
+			w.ring.hear("n2", "192.0.2.100")
+			w.ring.become(nil, n2)
+			time.Sleep(time.Second)
+			synctest.Wait()
+			if got := slices.Collect(maps.Values(driver.wish)); len(got) != 1 || got[0].Absent != want {
+				t.Errorf("checks %d: n1 tries %+v, want the absent owner %q", checks, got, want)
+			}
+		})
+	}
+}
+
 func TestRoutedAddressIsTriedWhileThereIsASession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		driver, routers := &fakeReach{}, &fakeBGP{changed: make(chan struct{}, 1)}
