@@ -55,7 +55,9 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 		// Both may lack a majority. Then the lower MAC wins.
 		return p.yield(addr, mac, sender, now), answered
 	case st.standIn || sender != outsider:
-		// Another node's claim is no conflict: gossip settles it.
+		// Another node's claim is no conflict: gossip settles it. If this node stays, the neighbors must hear it last.
+		p.queue.hasten(addr, now)
+		p.wakeSender()
 		return nil, answered
 	}
 	p.queue.defend(addr, now)

@@ -287,6 +287,18 @@ func TestClaimsByTheClustersNodesAreNoConflicts(t *testing.T) {
 	}
 }
 
+// The peer is about to learn that it has lost the address.
+func TestOwnerAnnouncesAnAddressAfterAPeerHas(t *testing.T) {
+	const vip = "192.0.2.100"
+	n, a := startOnLink(t)
+	w := n.tap("lan0")
+	a.SetPeers(macs(theirMAC))
+	a.Set(onSubnet(vip))
+	w.announced(1+len(repeats), vip)
+	w.claim(vip, theirMAC)
+	w.announced(1, vip)
+}
+
 func TestMajorityTakesAnAddressBackFromALostPeer(t *testing.T) {
 	const vip = "192.0.2.100"
 	n, a := startOnLink(t)
@@ -296,13 +308,13 @@ func TestMajorityTakesAnAddressBackFromALostPeer(t *testing.T) {
 	w.announced(1+len(repeats), vip)
 
 	w.claim(vip, theirMAC)
-	if got := w.announcementsBefore(a, "192.0.2.200", vip); got != 0 {
+	if got := w.announcementsBefore(a, "192.0.2.200", vip); got > 1 {
 		t.Errorf("it was announced %d times against a member of the ring", got)
 	}
 	a.SetPeers(nil)
 	a.SetMinority(true)
 	w.claim(vip, theirMAC)
-	if got := w.announcementsBefore(a, "192.0.2.201", vip); got != 0 {
+	if got := w.announcementsBefore(a, "192.0.2.201", vip); got > 1 {
 		t.Errorf("it was announced %d times by a minority", got)
 	}
 

@@ -150,6 +150,14 @@ func (q *queue) retake(addr netip.Addr, now time.Time) {
 	}
 }
 
+// hasten announces an address once more in the near future, unless its announcements are under way.
+func (q *queue) hasten(addr netip.Addr, now time.Time) {
+	e, ok := q.entries[subject{addr: addr}]
+	if at := now.Add(q.jitter(settleInterval)); ok && e.class == refresh && at.Before(e.at) {
+		q.move(e, refresh, at)
+	}
+}
+
 // remind announces all addresses in the near future, in two rounds. The first one updates the neighbors as fast as the
 // rate limit allows. The second one has probes, which make a node that gossip still lacks give its addresses up.
 func (q *queue) remind(now time.Time) {
