@@ -93,8 +93,7 @@ type dispute struct {
 // SetClaims adds claims of other nodes. It ignores those that do not beat the known ones.
 func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 	for _, c := range claims {
-		known := p.claim(c.Addr)
-		if !c.Beats(known) {
+		if !c.Beats(p.claim(c.Addr)) {
 			continue
 		}
 		a := p.address(c.Addr)
@@ -104,24 +103,36 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 		p.dirty[c.Addr] = struct{}{}
 		if len(p.cluster.Holders[c.Addr]) == 0 {
 			a.unheld = now
-			continue
-		}
-		// A node that sees only a minority must not take an address from an owner that the majority sees.
-		hasServed := known.Node == p.self && a.phase == owning && !now.Before(p.cluster.LinkSettled())
-		if c.Weak() && c.Node != p.self && hasServed {
-			a.contested = true
 		}
 	}
+}
+
+// isContested reports whether a minority has claimed an address from its owner since the last Decision.
+func (a *address) isContested() bool {
+	return a.claim.Weak() && !a.claim.Last() && a.decision.Owner != "" && a.decision.Owner != a.claim.Node
+}
+
+// keeper returns the owner of a contested address if it has served all along and can keep the address, and else "". Claims are
+// not forwarded, so the first node of the majority that learns of the minority's claim must reject it.
+func (p *Planner) keeper(a *address, now time.Time) string {
+	owner := a.decision.Owner
+	if !a.isContested() || !p.cluster.OnGreaterSide() || now.Before(p.cluster.LinkSettled()) {
+		return ""
+	}
+	hasServed := a.phase == owning
+	if owner != p.self {
+		hasServed = p.cluster.Steady && p.cluster.Fate(owner) != cluster.Lost
+	}
+	if !hasServed || p.fieldOf(a).Judge(owner, a.electorate.Rebalance).Why != election.Fit {
+		return ""
+	}
+	return owner
 }
 
 // Stays returns why an address would not stay with this node if it claimed it; Fit if it would.
 func (p *Planner) Stays(addr netip.Addr) election.Reason {
 	a := p.address(addr)
-	return p.stays(a, p.fieldOf(a))
-}
-
-func (p *Planner) stays(a *address, f *election.Field) election.Reason {
-	return f.Judge(p.self, a.electorate.Rebalance).Why
+	return p.fieldOf(a).Judge(p.self, a.electorate.Rebalance).Why
 }
 
 // heir returns the node that is to claim an address, or "" if the owner stays or may stay. If an heir does not claim the address in its
@@ -173,7 +184,7 @@ func (p *Planner) mayClaim(a *address, why election.Reason, now time.Time) bool 
 func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) election.Claim {
 	known := a.claim
 	a.claim = p.nextClaim(a, p.self)
-	if _, resumed := p.resumed[a.addr]; !resumed && !a.contested {
+	if _, resumed := p.resumed[a.addr]; !resumed && a.decision.Owner != p.self {
 		a.placement.loose = why != election.Requested
 	}
 	delete(p.moves, a.addr)
@@ -195,20 +206,20 @@ func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) elect
 
 // nextClaim returns the claim that gives an address to a node.
 func (p *Planner) nextClaim(a *address, node string) election.Claim {
-	suspected := p.suspected // a node that is cut off loses others one by one
-	if a.contested {
-		suspected = nil // the other side has just passed on its own suspicions, and would contest a weak claim in turn
+	unheard := p.unheard // a node that is cut off loses others one by one
+	if a.isContested() && node == a.decision.Owner {
+		unheard = nil // the other side has just passed on its own suspicions, and would contest a weak claim in turn
 	}
-	next := a.claim.Next(node, p.cluster.OnGreaterSideWithout(suspected))
+	next := a.claim.Next(node, p.cluster.OnGreaterSideWithout(unheard))
 	next.Checked = a.isChecked()
 	return next
 }
 
 // returnsTo returns the other side of a dispute once this node learns from the API server that it may not have the address, and
 // else "". The other node was right, but still accepts the claim of this one.
-func (a *address) returnsTo(s *cluster.State) string {
+func (a *address) returnsTo(self string) string {
 	d := a.dispute
-	if d == nil || a.claim.Node != s.Self || a.claim.Last() || !a.result.Why.Unfit() || !s.Members[d.node].Offers() {
+	if d == nil || a.claim.Node != self || a.claim.Last() || !a.result.Why.Unfit() || !slices.Contains(a.result.Heirs, d.node) {
 		return ""
 	}
 	if needsEvidence(d.why) || needsEvidence(a.result.Why) { // these reasons are not from the API server

@@ -266,6 +266,53 @@ func TestOwnerInTheMajorityKeepsTheAddress(t *testing.T) {
 	}
 }
 
+// n3 gets the claim of the minority n1 before the owner n2 does.
+func TestAnyNodeOfTheMajorityRejectsTheClaimOfAMinority(t *testing.T) {
+	for _, c := range []struct {
+		owner string
+		is    func(*network.Member)
+		want  string
+	}{
+		{"runs", func(*network.Member) {}, "n2"},
+		{"is away", func(m *network.Member) { m.Away = true }, "n2"},
+		{"drains", func(m *network.Member) { m.Health.Draining = true }, "n1"},
+	} {
+		s, n1, n2, n3 := threeNodes(t)
+		s.service("shop", anywhere(vip))
+		s.all(func(p *node) { p.SetClaims(claimOf("n2", 3), s.now) })
+		s.agree(t)
+		c.is(&n2)
+		s.members(n1, n2, n3)
+		p := s.planners["n3"]
+		p.SetClaims(claimOf("n1", 4), s.now)
+		p.facts.Suspected = []string{"n2"}
+		if plan := p.Plan(s.now); len(plan.Claims) > 0 {
+			t.Errorf("the owner %s and is suspected: n3 claims %v", c.owner, plan.Claims)
+		}
+		p.facts.Suspected = nil
+		p.Plan(s.now)
+		if got := p.claim(vipAddr).Node; got != c.want {
+			t.Errorf("the owner %s: n3 leaves the address to %s, want %s", c.owner, got, c.want)
+		}
+	}
+}
+
+// n1 has taken the address from n2, and must give it up. It goes back only if n2 can announce it.
+func TestAddressReturnsOnlyToAnHeir(t *testing.T) {
+	for pods, want := range map[string]string{"n2": "n2", "": "n1"} {
+		s, _, _, _ := threeNodes(t)
+		p := s.planners["n1"]
+		p.SetService(key("shop"), local("n1", vip))
+		p.SetClaims(claimOf("n2", 3), s.now)
+		p.Plan(s.now)
+		p.SetService(key("shop"), local(pods, vip))
+		p.Plan(s.now)
+		if got := p.claim(vipAddr).Node; got != want {
+			t.Errorf("with pods on %q, the claim is that of %s, want %s", pods, got, want)
+		}
+	}
+}
+
 func TestClaimBecomesWeakIfTheMajorityEndsJustAfterIt(t *testing.T) {
 	for after, weak := range map[time.Duration]bool{100 * time.Millisecond: true, time.Minute: false} {
 		s, n1, n2, _ := threeNodes(t)

@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -54,10 +55,9 @@ type address struct {
 	phase  phase
 	lapsed bool // it has been unused since it last had an owner, so claim.Checked is outdated
 
-	vacant    *vacancy         // nil if the address needs no new owner
-	question  network.Question // to be answered by the link before this node claims the address; zero for none
-	dispute   *dispute
-	contested bool // another node has claimed the address from this one, which may claim it back at once
+	vacant   *vacancy         // nil if the address needs no new owner
+	question network.Question // to be answered by the link before this node claims the address; zero for none
+	dispute  *dispute
 
 	unheld time.Time // since when no Service holds it; zero if one does
 	wake   time.Time // when to decide again although nothing happens; zero for never
@@ -140,7 +140,7 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 	a.phase = p.nextPhase(a, c.New, hasTurn)
 	a.lapsed = a.phase == unused && p.joined || a.lapsed && (c.New.Owner == "" || a.phase == probing)
 	c.New.Scope.Probe = a.phase == probing || a.phase == yielded
-	a.decision, a.contested = c.New, false
+	a.decision = c.New
 	p.updateChecked(a, out)
 	if a.phase == asking {
 		p.doubting[a] = struct{}{}
@@ -163,12 +163,17 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 
 // elect decides on an address that Services hold. It reports whether this node waits for evidence in its turn.
 func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTurn bool) {
+	keeper := p.keeper(a, now)
+	if slices.Contains(p.unheard, keeper) { // perhaps only by the minority. In a moment, it answers or is lost
+		c.New, p.dirty[a.addr] = c.Old, struct{}{}
+		return false
+	}
 	successor, fault := p.successor(a)
-	to := a.returnsTo(p.cluster)
-	if fault != election.Fit && successor != p.self {
+	to := cmp.Or(keeper, a.returnsTo(p.self))
+	if fault != election.Fit && keeper == "" {
 		to = successor // it may be no witness itself
 	}
-	if to != "" && p.joined {
+	if to != "" && to != p.self && p.joined {
 		a.claim, a.dispute = p.nextClaim(a, to), nil
 		out.Claims = append(out.Claims, a.claim)
 		p.judge(a, now)
@@ -188,11 +193,10 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 		delete(p.moves, a.addr) // the request is fulfilled, whatever happens to the address later
 	}
 	knowsItsLink := !now.Before(p.cluster.LinkSettled())
-	if heir != p.self && knowsItsLink && p.moved(a, f, now) {
+	if heir != p.self && knowsItsLink && p.moved(a, now) {
 		heir, why = p.self, election.Requested
 	}
-	mayClaimBack := a.contested && p.joined && !a.claim.Last() && p.cluster.OnGreaterSide()
-	take := mayClaimBack && p.stays(a, f) == election.Fit
+	take := keeper == p.self && p.joined
 	if heir == p.self && p.mayAct(why) {
 		take, hasTurn = p.mayClaim(a, why, now) || take, needsEvidence(why)
 	}

@@ -93,10 +93,10 @@ func (p *Planner) SetMove(value string, now time.Time) error {
 
 // moved reports whether this node is to claim an address because of a Move: another node has it, and it would stay with this one. A node in
 // a minority waits, because an owner that sees the majority would ignore its claim.
-func (p *Planner) moved(a *address, f *election.Field, now time.Time) bool {
+func (p *Planner) moved(a *address, now time.Time) bool {
 	until, asked := p.moves[a.addr]
 	if !asked || !now.Before(until) {
 		return false
 	}
-	return a.claim.Node != "" && p.cluster.OnGreaterSide() && p.stays(a, f) == election.Fit
+	return a.claim.Node != "" && p.cluster.OnGreaterSide() && p.Stays(a.addr) == election.Fit
 }

@@ -35,7 +35,8 @@ type Planner struct {
 
 	doubting  map[*address]struct{}                // that this node claims if their owner is silent on the link
 	stopped   []string                             // see Facts
-	suspected []string                             // members that have stopped answering in gossip
+	unheard   []string                             // see Facts.Suspected
+	suspected []string                             // those of them whose speakers ran until then
 	forecast  *election.Spread                     // the heirs if gossip loses them; nil until it is needed
 	watched   map[network.Neighbor]network.Suspect // the Suspects of the last Plan
 	silent    map[network.Neighbor]bool            // those of them that do not answer on the link
@@ -167,7 +168,7 @@ type Facts struct {
 	Silent    map[network.Neighbor]bool     // of the Suspects
 	Checked   []netip.Addr                  // addresses that were found free since the last Step
 	Conflicts []network.Conflict
-	Suspected []string // members that have stopped answering in gossip
+	Suspected []string // members that have stopped answering in gossip, or whose kernel has while they are away
 	Stopped   []string // nodes that have stopped serving while their speakers are away; sorted
 }
 

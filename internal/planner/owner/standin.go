@@ -42,7 +42,7 @@ func (p *Planner) successor(a *address) (node string, why election.Reason) {
 	switch {
 	case len(order) == 0 || a.electorate.Fact(order[0]).Candidate.LinkSilent:
 		return "", election.Fit
-	case slices.Contains(p.stopped, a.claim.Node) && p.cluster.OnGreaterSide():
+	case slices.Contains(p.stopped, a.claim.Node):
 		why = election.ServicePathDown
 	case order[0] == p.self && p.isSilent(a):
 		why = election.LinkSilent

@@ -18,7 +18,8 @@ import (
 
 // readSuspected reads which members have stopped answering in gossip.
 func (p *Planner) readSuspected(nodes []string) {
-	nodes = slices.DeleteFunc(nodes, func(name string) bool { return !p.cluster.Members[name].Offers() })
+	p.unheard = nodes
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return !p.cluster.Members[name].Offers() })
 	if slices.Sort(nodes); !slices.Equal(nodes, p.suspected) {
 		p.suspected, p.forecast = nodes, nil
 	}
