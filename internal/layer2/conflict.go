@@ -85,12 +85,13 @@ func (p *port) yield(addr netip.Addr, mac MAC, sender origin, now time.Time) (be
 		return nil
 	}
 	wait := settleInterval
-	if c := p.conflicts[addr]; sender == outsider {
+	if c := p.conflicts[addr]; sender == outsider && !p.node.minority.Load() { // else it may be a node that this speaker has never met
 		wait = tenth(holdInterval)
 	} else if c == nil || now.Sub(c.began) < hurry {
 		wait = 2 * probeInterval // it may be handing over the address, or may not take it after all
 	}
 	p.queue.probe(subject{addr: addr}, now.Add(wait), probes, false)
+	p.wakeSender()
 	return p.recordConflict(addr, mac, sender, now)
 }
 
