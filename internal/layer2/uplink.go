@@ -29,7 +29,7 @@ func (u *uplink) setGateway(addr netip.Addr) {
 // setRouted replaces the peers that hear their gateway.
 func (u *uplink) setRouted(peers []host) {
 	before := u.routed
-	u.routed = slices.Clone(peers[:min(len(peers), enoughPeers)])
+	u.routed = slices.Clone(peers[:min(len(peers), maxNeighbors)])
 	for i, h := range u.routed {
 		if at := slices.IndexFunc(before, func(o host) bool { return o.mac == h.mac && o.addr == h.addr }); at >= 0 {
 			u.routed[i] = before[at]
