@@ -46,6 +46,9 @@ func (c Claim) Beats(o Claim) bool {
 // owner may claim the address back (see [Claim.Next]), but it must accept a claim that is not weak.
 func (c Claim) Weak() bool { return c.Epoch&1 == 0 }
 
+// First reports whether the claimant knew of no earlier claim.
+func (c Claim) First() bool { return c.Epoch <= Claim{}.Next("", true).Epoch }
+
 // Last reports whether the epoch has reached MaxEpoch, so that no more claims can be made (see [Appoint]).
 func (c Claim) Last() bool { return c.Epoch >= MaxEpoch }
 

@@ -107,9 +107,11 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 	}
 }
 
-// isContested reports whether a minority has claimed an address from its owner since the last Decision.
+// isContested reports whether a node that could not know better has claimed an address from its owner since the last Decision: it
+// is in a minority, or takes the address for a new one.
 func (a *address) isContested() bool {
-	return a.claim.Weak() && !a.claim.Last() && a.decision.Owner != "" && a.decision.Owner != a.claim.Node
+	isMistaken := a.claim.Weak() || a.phase == owning && a.claim.First() && !a.claim.Checked
+	return isMistaken && !a.claim.Last() && a.decision.Owner != "" && a.decision.Owner != a.claim.Node
 }
 
 // keeper returns the owner of a contested address if it has served all along and can keep the address, and else "". Claims are

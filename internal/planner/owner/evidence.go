@@ -35,6 +35,8 @@ func (p *Planner) isProven(a *address, now time.Time) bool {
 		return p.isSilent(a)
 	case answer.Free:
 		return true
+	case p.cluster.Steady && p.cluster.LastKnown(a.claim.Node).Health.Draining: // it has asked to be replaced
+		return true
 	case answer.MAC != network.MAC{} && !p.cluster.IsNode(answer.MAC) && !a.isChecked() && p.cluster.Gone[a.claim.Node] != nil:
 		return true // a host outside the cluster has the address, and the owner did not use it
 	case fate == cluster.Dead: // if answers go on, a switch may give them in its name
