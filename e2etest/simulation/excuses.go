@@ -149,15 +149,15 @@ func (s *service) isBehindUplink() bool {
 }
 
 func (s *service) wasKilled() bool {
-	return s.owner != nil && s.owner.has(script.Halt) && !s.owner.saidShutdown
+	return s.owner != nil && s.owner.has(script.Halt) && len(s.owner.warned) < len(s.w.nodes)-1
 }
 
 // hasReturningHeir reports whether a node could take the address that clients could not reach a moment ago, or whose speaker
-// has hung with it.
+// has just started, or has hung with it.
 func (s *service) hasReturningHeir() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
 		hasHung := n == s.former.owner && time.Since(n.apartFrom[n].last) <= aftermath/2
-		return s.couldGoTo(n) && (time.Since(n.offline) <= aftermath/2 || hasHung)
+		return s.couldGoTo(n) && (min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2 || hasHung)
 	})
 }
 
@@ -186,8 +186,11 @@ func (s *service) allCandidates(is func(*node) bool) bool {
 
 // awaitsSpeakers reports whether all speakers that could take the address found it unserved, and one has just started.
 func (s *service) awaitsSpeakers() bool {
-	foundItUnserved := func(n *node) bool { return s.served <= n.process.started || s.ownerHasLeft() }
-	hasJustStarted := func(n *node) bool { return s.couldGoTo(n) && s.w.now()-n.process.started <= firstAnswer }
+	foundItUnserved := func(n *node) bool { return s.served <= max(n.process.started, n.joined.Sub(s.w.start)) || s.ownerHasLeft() }
+	hasJustStarted := func(n *node) bool {
+		hasResumed := time.Since(n.apartFrom[n].last) <= firstAnswer
+		return s.couldGoTo(n) && (s.w.now()-n.process.started <= firstAnswer || hasResumed)
+	}
 	return s.allCandidates(foundItUnserved) && slices.ContainsFunc(s.w.nodes, hasJustStarted)
 }
 
@@ -214,7 +217,7 @@ func (s *service) lacksMajority() bool {
 func (n *node) seesMajority() bool {
 	seen := 0
 	for _, o := range n.w.nodes {
-		if o == n || n.internal.reaches(o.internal) && !o.abandoned && !o.saidShutdown {
+		if o == n || n.internal.reaches(o.internal) && !o.abandoned && !slices.Contains(o.warned, n) {
 			seen++
 		}
 	}

@@ -58,14 +58,18 @@ func (s *service) mayMove() bool {
 func (s *service) mayLeave(n *node) bool {
 	isConnectedBetter := func(o *node) bool {
 		isGreaterHalf := o == s.w.nodes[0] && 2*(o.companions+1) == len(s.w.nodes) && o != n && !o.internal.reaches(n.internal)
-		return o.lan.reachesCore() && !n.lan.reachesCore() || o.companions > n.companions || isGreaterHalf && o.lan.works()
+		hearsMore := o.lan.reachesCore() && !n.lan.reachesCore() || o.lan.works() && !n.lan.works()
+		return hearsMore || o.companions > n.companions || isGreaterHalf && o.lan.works()
 	}
 	// A node that gossip has lost asks for that long. Other rules judge the gap.
 	lacksStandIn := n == s.owner && s.needsStandIn() && time.Since(s.seen) >= 400*time.Millisecond
+	// Gossip probes the node of a speaker that has just stopped only once.
+	hasJustStopped := !n.takesPart() && s.w.now()-n.attended <= 200*time.Millisecond
+	missesItsKernel := func(o *node) bool { return hasJustStopped && !o.has(script.PowerOff) && !o.internal.reaches(n.internal) }
 	followsPods := s.local || s.w.script.Option != script.NoSteering
 	return slices.ContainsFunc(s.w.nodes, isConnectedBetter) ||
 		n.has(script.PowerOff, script.Pause, script.Halt, script.Cordon, script.Drain) ||
-		n.hasReadCordon() || n.abandoned || lacksStandIn ||
+		n.hasReadDrain() || n.abandoned || lacksStandIn || slices.ContainsFunc(s.w.nodes, missesItsKernel) ||
 		followsPods && !s.hasPodOn(n)
 }
 

@@ -33,8 +33,8 @@ type node struct {
 	process  *process     // nil while no speaker runs
 	reported []netip.Addr // what the API server has as its addresses since it booted
 
-	companions   int  // how many other nodes it reaches on the cluster's network
-	saidShutdown bool // its last speaker could tell all others that it shuts down
+	companions int     // how many other nodes it reaches on the cluster's network
+	warned     []*node // those that its last speaker could tell that it shuts down
 
 	past
 }
@@ -75,8 +75,10 @@ func (n *node) speaks() bool { return n.process != nil && !n.process.paused && !
 // takesPart reports whether it has also finished its start.
 func (n *node) takesPart() bool { return n.speaks() && n.process.isReady() }
 
-// hasReadCordon reports whether the speaker last read that its node is cordoned.
-func (n *node) hasReadCordon() bool { return n.process != nil && n.process.api.nodes[n.name].Cordoned }
+// hasReadDrain reports whether the speaker last read that its node is cordoned or drained.
+func (n *node) hasReadDrain() bool {
+	return n.process != nil && (n.process.api.nodes[n.name].Cordoned || n.process.api.nodes[n.name].Draining)
+}
 
 // reconcile starts, stops, pauses and informs the speaker, as the steps in force demand.
 func (n *node) reconcile() {
@@ -139,7 +141,7 @@ type process struct {
 func (n *node) start() {
 	p := &process{node: n, started: n.w.now(), resumed: sync.NewCond(&n.w.mu), linksChanged: func() {}}
 	n.process, p.api = p, newAPIClient(p)
-	n.saidShutdown, p.isReady = false, func() bool { return false }
+	n.warned, p.isReady = nil, func() bool { return false }
 	p.alive, p.end = context.WithCancel(context.Background())
 	ctx, terminate := context.WithCancel(p.alive)
 	p.terminate = terminate
@@ -197,8 +199,8 @@ func (p *process) ending() (why steering.Ending) {
 	time.Sleep(watchDelay())
 	p.w.locked(func() {
 		if p.has(script.Halt) && p.reachesAPI() {
-			missesIt := func(o *node) bool { return o != p.node && !(o.takesPart() && o.internal.reaches(p.internal)) }
-			why, p.saidShutdown = steering.Shutdown, p.alive.Err() == nil && !slices.ContainsFunc(p.w.nodes, missesIt)
+			missesIt := func(o *node) bool { return p.alive.Err() != nil || !o.takesPart() || !o.internal.reaches(p.internal) }
+			why, p.warned = steering.Shutdown, slices.DeleteFunc(slices.Clone(p.w.nodes), missesIt)
 		}
 	})
 	return why
