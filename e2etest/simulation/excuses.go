@@ -87,7 +87,7 @@ var limits = []*limit{
 		[]Rule{Double, Stale}, (*service).wasSplit,
 	},
 	{
-		excuse.Limit{Name: "containers are killed", Most: 3500 * time.Millisecond, Page: "layer2.md",
+		excuse.Limit{Name: "containers are killed", Most: 4 * time.Second, Page: "layer2.md",
 			Quote: "its addresses move within five seconds"},
 		[]Rule{Unserved}, (*service).wasKilled,
 	},

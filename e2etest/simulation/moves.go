@@ -62,7 +62,7 @@ func (s *service) mayLeave(n *node) bool {
 		return hearsMore || o.companions > n.companions || isGreaterHalf && o.lan.works()
 	}
 	// A node that gossip has lost asks for that long. Other rules judge the gap.
-	lacksStandIn := n == s.owner && s.needsStandIn() && time.Since(s.seen) >= 400*time.Millisecond
+	lacksStandIn := n == s.owner && s.needsStandIn() && (time.Since(s.seen) >= 400*time.Millisecond || !s.isForwardedBy(n))
 	// Gossip probes the node of a speaker that has just stopped only once.
 	hasJustStopped := !n.takesPart() && s.w.now()-n.attended <= 200*time.Millisecond
 	missesItsKernel := func(o *node) bool { return hasJustStopped && !o.has(script.PowerOff) && !o.internal.reaches(n.internal) }

@@ -49,8 +49,6 @@ type Report struct {
 	Reason  v1beta1.AttemptReason
 	Port    uint16 // to which the verdict applies; 0 if none was tried
 	Began   time.Time
-	// Stopped: the address was not known to fail until its owner went away, and now no connection is answered.
-	Stopped bool
 }
 
 const (
@@ -92,7 +90,7 @@ func NewProber(n Network, logger log.Logger) *Prober {
 		subjects: map[Key]*subject{}, routers: map[netip.Addr]router{}}
 }
 
-// Changed receives a value when Reports may return something new.
+// Changed receives a value when Reports or Stopped may return something new.
 func (p *Prober) Changed() <-chan struct{} { return p.changed }
 
 // Set sets everything that this node tries. Each ARP or NDP request goes to all hosts on a link; askPause is the minimum time between two of them.
@@ -260,12 +258,12 @@ func (p *Prober) questionsDue(now time.Time) map[Key]string {
 	return out
 }
 
-func (p *Prober) tryConnections(trials map[link][]trial, now time.Time) (err error) {
+func (p *Prober) tryConnections(trials map[link][]trial, began time.Time) (err error) {
 	for on, all := range trials {
 		targets := make([]Target, len(all))
 		for i, t := range all {
 			if targets[i] = t.Target; t.router.IsValid() {
-				targets[i].Via = p.macOf(on.name, t.router, now)
+				targets[i].Via = p.macOf(on.name, t.router, began)
 			}
 		}
 		results, failed := p.connectAll(on.name, targets)
@@ -279,6 +277,7 @@ func (p *Prober) tryConnections(trials map[link][]trial, now time.Time) (err err
 					return
 				}
 				s.addConnections(targets[i].Port, results[i], now)
+				s.guard(results[i], began, now)
 			})
 		}
 		err = errors.Join(err, failed)
@@ -353,7 +352,7 @@ func (p *Prober) update(k Key, of func(*subject) *history, add func(s *subject, 
 		return // meanwhile it is no longer to be tried
 	}
 	h, now, before := of(s), time.Now(), s.report()
-	if add(s, now); s.report() != before {
+	if add(s, now); s.report() != before || s.unanswered == toStop {
 		idle.Notify(p.changed)
 	}
 	if h == &s.connected && s.inconclusive() && h.contradicted == 0 {

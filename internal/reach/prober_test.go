@@ -227,38 +227,3 @@ func TestOwnerServesFlowsThatSteeringBringsBack(t *testing.T) {
 		}
 	})
 }
-
-func TestAbsentOwnerHasStoppedUnlessItsChecksFailedBefore(t *testing.T) {
-	for _, c := range []struct {
-		story                         string
-		absent                        string
-		tried                         time.Duration
-		silentBefore, silentNow, want bool
-	}{
-		{"its containers are killed", "n2", time.Minute, false, true, true},
-		{"they are killed before the first check", "n2", time.Second, false, true, true},
-		{"only its speaker restarts", "n2", time.Minute, false, false, false},
-		{"a firewall has always dropped the checks", "n2", time.Minute, true, true, false},
-		{"its speaker runs", "", time.Minute, false, true, false},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			p, l, wish := newFake(1)
-			key := Key{types.NamespacedName{Name: "web-0"}, netip.MustParseAddr("192.0.2.1")}
-			l.silent[key.Addr] = c.silentBefore
-			go p.Run(t.Context())
-			p.Set(wish, time.Minute)
-			time.Sleep(c.tried)
-
-			l.mu.Lock()
-			l.silent[key.Addr] = c.silentNow
-			l.mu.Unlock()
-			attempt := wish[key]
-			attempt.Absent = c.absent
-			p.Set(map[Key]Attempt{key: attempt}, time.Minute)
-			time.Sleep(3 * time.Second)
-			if got := p.Reports()[key].Stopped; got != c.want {
-				t.Errorf("%s: it counts as stopped: %t", c.story, got)
-			}
-		})
-	}
-}

@@ -13,12 +13,11 @@ type subject struct {
 	returned         bool   // all connections of the last attempt came back to this node, see Result
 	answering        uint16 // the port that has answered last, and is tried first; 0 for none
 	port             uint16 // to which the verdict of connected applies
-	guarded          bool   // see Attempt.Absent
-	unanswered       int    // attempts in a row in which no connection was answered, while it was guarded
-}
 
-// toStop is how many such attempts show that an absent owner has stopped. A pod that was replaced is known by then.
-const toStop = 2
+	guarded    bool      // see Attempt.Absent
+	unanswered int       // attempts in a row in which no connection was answered, while it was guarded
+	round      time.Time // of the first of these, or else of the last answer
+}
 
 // connections and questions select a history of a subject.
 func connections(s *subject) *history { return &s.connected }
@@ -32,13 +31,6 @@ func (s *subject) addConnections(port uint16, r Result, now time.Time) {
 	verdict, before := verdictOf(r), s.connected.verdict
 	s.returned = r == Result{}
 	s.connected.add(verdict, now)
-	s.guarded = s.guarded || s.Absent != "" && r.Answered > 0
-	if s.unanswered++; !s.guarded || r.Answered > 0 || s.returned {
-		s.unanswered = 0
-	}
-	if s.guarded && s.unanswered < toStop {
-		s.connected.next = now
-	}
 	if s.connected.verdict == verdict || s.connected.verdict != before {
 		s.port = port
 	}
@@ -56,15 +48,9 @@ func (s *subject) inconclusive() bool {
 	return s.connected.verdict == v1beta1.ResultRefused && s.Ports.Left
 }
 
-func (s *subject) report() Report {
-	r := s.verdict()
-	r.Stopped = s.guarded && s.unanswered >= toStop
-	return r
-}
-
-// verdict returns the verdict of both histories. If no host answers ARP or NDP requests for the address, clients cannot
+// report returns the verdict of both histories. If no host answers ARP or NDP requests for the address, clients cannot
 // connect, whatever the TCP connections to its owner show.
-func (s *subject) verdict() Report {
+func (s *subject) report() Report {
 	switch {
 	case !s.Ports.Any() || s.found.verdict == v1beta1.ResultNotFound || s.Ask && s.awaited(&s.found):
 		return Report{Verdict: s.found.verdict, Port: s.Ports.TCP[0], Began: s.found.since}

@@ -116,7 +116,7 @@ type published struct {
 	dropped network.Families // the kernel drops packets of some clients, or their replies
 
 	// Written by reachPart.
-	stopped []string // see owner.Facts; set by read
+	stopped map[string][]netip.Addr // see owner.Facts; set by read
 }
 
 // changes is what a step reacts to. The loop fills in the first group, and parts add the rest for later parts.

@@ -22,6 +22,7 @@ import (
 type Reach interface {
 	Set(wish map[reach.Key]reach.Attempt, askPause time.Duration)
 	Reports() map[reach.Key]reach.Report
+	Stopped() map[string][]netip.Addr
 	Changed() <-chan struct{}
 }
 
@@ -90,14 +91,7 @@ func (r *reachPart) read(*changes) {
 	if !r.stale && len(r.published.stopped) == 0 {
 		return
 	}
-	var nodes []string
-	for key, report := range r.driver.Reports() {
-		if a := r.wish[key]; a.Absent != "" && report.Stopped {
-			nodes = append(nodes, a.Absent)
-		}
-	}
-	slices.Sort(nodes)
-	r.published.stopped = slices.Compact(nodes)
+	r.published.stopped = r.driver.Stopped()
 }
 
 func (r *reachPart) addHealth(h *network.Health) { h.Reached = r.served }

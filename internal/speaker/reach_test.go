@@ -46,6 +46,8 @@ func (f *fakeReach) Reports() map[reach.Key]reach.Report {
 	return out
 }
 
+func (f *fakeReach) Stopped() map[string][]netip.Addr { return nil }
+
 func (f *fakeReach) Changed() <-chan struct{} { return f.changed }
 
 // tries returns what is tried, as "web:80 of MAC".

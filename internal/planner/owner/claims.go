@@ -178,8 +178,16 @@ func (p *Planner) mayClaim(a *address, why election.Reason, now time.Time) bool 
 		return !now.Before(p.opens(a))
 	case needsEvidence(why):
 		return p.isProven(a, now)
+	case a.isSilentOn(p.self) && a.result.Owner != "" && !a.isSilentOn(a.result.Owner):
+		return false // it could not serve either, and what it knows of the owner may be old
 	}
 	return !why.Optional() || p.cluster.OnGreaterSide()
+}
+
+// isSilentOn reports whether all links have failed on which a node would announce an address.
+func (a *address) isSilentOn(node string) bool {
+	fact := a.electorate.Fact(node)
+	return fact != nil && fact.Candidate.LinkSilent
 }
 
 // claimFor claims an address for this node, and returns the claim.

@@ -34,7 +34,7 @@ type Planner struct {
 	newQuestions bool // the questions changed since the last Plan
 
 	doubting  map[*address]struct{}                // that this node claims if their owner is silent on the link
-	stopped   []string                             // see Facts
+	stopped   map[string][]netip.Addr              // see Facts
 	unheard   []string                             // see Facts.Suspected
 	suspected []string                             // those of them whose speakers ran until then
 	forecast  *election.Spread                     // the heirs if gossip loses them; nil until it is needed
@@ -169,7 +169,9 @@ type Facts struct {
 	Checked   []netip.Addr                  // addresses that were found free since the last Step
 	Conflicts []network.Conflict
 	Suspected []string // members that have stopped answering in gossip, or whose kernel has while they are away
-	Stopped   []string // nodes that have stopped serving while their speakers are away; sorted
+
+	// Stopped are the nodes that fail a Service while their speakers are away, with the addresses that they still serve; sorted.
+	Stopped map[string][]netip.Addr
 }
 
 // Step decides on all addresses that a change can affect. The time must not be before that of the last call.

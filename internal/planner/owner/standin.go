@@ -1,6 +1,8 @@
 package owner
 
 import (
+	"maps"
+	"net/netip"
 	"slices"
 
 	"heraldlb.io/herald/internal/cluster"
@@ -39,10 +41,11 @@ func (p *Planner) successor(a *address) (node string, why election.Reason) {
 		return "", election.Fit
 	}
 	order := election.Order(a.addr, p.cluster.Candidates(a.addr))
+	served, hasStopped := p.stopped[a.claim.Node]
 	switch {
-	case len(order) == 0 || a.electorate.Fact(order[0]).Candidate.LinkSilent:
+	case len(order) == 0 || a.isSilentOn(order[0]):
 		return "", election.Fit
-	case slices.Contains(p.stopped, a.claim.Node):
+	case hasStopped && !slices.Contains(served, a.addr):
 		why = election.ServicePathDown
 	case order[0] == p.self && p.isSilent(a):
 		why = election.LinkSilent
@@ -51,13 +54,13 @@ func (p *Planner) successor(a *address) (node string, why election.Reason) {
 }
 
 // readStopped reads which absent owners no longer serve.
-func (p *Planner) readStopped(nodes []string) {
-	if slices.Equal(p.stopped, nodes) {
+func (p *Planner) readStopped(nodes map[string][]netip.Addr) {
+	if maps.EqualFunc(p.stopped, nodes, slices.Equal) {
 		return
 	}
 	p.stopped = nodes
 	for addr, a := range p.addresses {
-		if slices.Contains(nodes, a.claim.Node) {
+		if _, hasStopped := nodes[a.claim.Node]; hasStopped {
 			p.dirty[addr] = struct{}{}
 		}
 	}
