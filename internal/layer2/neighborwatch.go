@@ -137,7 +137,9 @@ func (p *port) recordHeard(m message, sender origin, now time.Time) {
 		p.hooks.changed()
 	}
 	fromGateway := m.claimed.IsValid() && m.claimed == p.uplink.gateway.addr
-	fromOutside := fromGateway || sender == outsider
+	_, fromClient := p.addrs[m.requested]
+	mayBeNode := p.node.minority.Load() && p.uplink.gateway.addr.IsValid() && !fromClient // this speaker may never have met it
+	fromOutside := fromGateway || sender == outsider && !mayBeNode
 	if fromOutside {
 		p.neighbors.heardOutsider = now
 	}
