@@ -121,6 +121,11 @@ func (s *service) isMissed() bool {
 	if s.needsStandIn() {
 		involved = s.w.nodes
 	}
+	for n, named := range s.apart {
+		if s.isNew && named.After(s.since) { // its claim may have won meanwhile
+			involved = append(slices.Clip(involved), n)
+		}
+	}
 	return slices.ContainsFunc(involved, s.isMissedBy) || s.allCandidates(s.isMissedBy)
 }
 
@@ -157,7 +162,7 @@ func (s *service) wasKilled() bool {
 func (s *service) hasReturningHeir() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
 		hasHung := n == s.former.owner && time.Since(n.apartFrom[n].last) <= aftermath/2
-		return s.couldGoTo(n) && (min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2 || hasHung)
+		return hasHung || s.couldGoTo(n) && min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2
 	})
 }
 
@@ -172,10 +177,12 @@ func (s *service) wasTakenInDoubt() bool {
 	})
 }
 
-// hadNoMajority reports whether the new owner has just had the address on its side of a partition, and the former one lacked the
+// hadNoMajority reports whether the new owner has had the address on its side of a partition that has just healed, and the former one lacked the
 // majority on the other side.
 func (s *service) hadNoMajority() bool {
-	return time.Since(s.apart[s.owner]) <= aftermath && time.Since(s.former.owner.doubtful) <= aftermath
+	gap := s.owner.apartFrom[s.former.owner]
+	hadIt := time.Since(s.apart[s.owner]) <= aftermath || s.apart[s.owner].After(gap.first) && time.Since(gap.last) <= aftermath
+	return hadIt && time.Since(s.former.owner.doubtful) <= aftermath
 }
 
 // allCandidates reports whether some nodes could take the address, and something is true of each.
