@@ -32,6 +32,7 @@ func (s *service) movesWithoutCause() bool {
 	}
 	from, to, last, since := s.owner, s.named[0], s.seen, s.seen.Add(-aftermath)
 	wasNew := s.isNew
+	isLeftOver := to == s.former.owner && s.leaves[to].After(since) && !from.speaks() // of a hand-over to a speaker that has stopped
 	s.seen, s.isNew = time.Now(), false
 	if wasNew || from != to {
 		s.former, s.tenure = s.tenure, tenure{to, s.seen, !to.seesMajority() || time.Since(to.apartFrom[to].last) <= aftermath}
@@ -44,7 +45,7 @@ func (s *service) movesWithoutCause() bool {
 		hadIt := !s.announced[n].Before(last) || !s.apart[n].Before(last) && s.draws[n].After(since)
 		return n != to && hadIt && s.leaves[n].After(since)
 	}
-	return s.leaves[from].Before(since) && s.draws[to].Before(since) && !slices.ContainsFunc(s.w.nodes, lostItBetweenLooks)
+	return !isLeftOver && s.leaves[from].Before(since) && s.draws[to].Before(since) && !slices.ContainsFunc(s.w.nodes, lostItBetweenLooks)
 }
 
 // mayMove reports whether the address has no owner yet, or has just had a cause to move.
