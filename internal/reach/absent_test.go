@@ -21,6 +21,7 @@ func TestAbsentOwnerHasStoppedUnlessItsChecksFailedBefore(t *testing.T) {
 		{"they are killed before the first check", "n2", time.Second, false, true, true},
 		{"only its speaker restarts", "n2", time.Minute, false, false, false},
 		{"a firewall has always dropped the checks", "n2", time.Minute, true, true, false},
+		{"only the Service's condition shows that", "n2", time.Second, true, true, false},
 		{"its speaker runs", "", time.Minute, false, true, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -35,7 +36,7 @@ func TestAbsentOwnerHasStoppedUnlessItsChecksFailedBefore(t *testing.T) {
 			l.silent[key.Addr] = c.silentNow
 			l.mu.Unlock()
 			attempt := wish[key]
-			attempt.Absent = c.absent
+			attempt.Absent, attempt.Expected = c.absent, !c.silentBefore
 			p.Set(map[Key]Attempt{key: attempt}, time.Minute)
 			time.Sleep(3 * time.Second)
 			if _, got := p.Stopped()["n2"]; got != c.want {

@@ -21,9 +21,6 @@ func good(v Verdict) bool {
 	return v == v1beta1.ResultReached || v == v1beta1.ResultFound || v == stalled
 }
 
-// bad reports whether a verdict is a fault.
-func bad(v Verdict) bool { return v != Unknown && !good(v) }
-
 const (
 	// usual is the interval between two attempts while all is well. It is longer if this node tries many addresses, see perSecond.
 	usual = 10 * time.Second
@@ -52,7 +49,7 @@ type history struct {
 
 // flows returns how many connections the next attempt makes.
 func (h *history) flows() int {
-	if h.contradicted > 0 || bad(h.verdict) {
+	if h.contradicted > 0 || h.verdict != Unknown && !good(h.verdict) {
 		return doubtfulFlows
 	}
 	return usualFlows
@@ -105,7 +102,7 @@ func (h *history) add(v Verdict, now time.Time) {
 	switch {
 	case h.contradicted > 0:
 		h.next = now.Add(doubtful)
-	case !bad(h.verdict):
+	case h.verdict == Unknown || good(h.verdict):
 		h.next = now.Add(usual)
 	default:
 		h.next = now.Add(faulty)

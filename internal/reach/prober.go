@@ -36,9 +36,11 @@ type Attempt struct {
 	Steered   bool // see Target
 	// Ask: clients on the link ask for the address by ARP or NDP.
 	Ask bool
-	// Absent is the owner of the address while its speaker is away. Unless the address has failed its checks before, it is then
-	// tried in each round, because nobody else would notice that the node has stopped.
+	// Absent is the owner of the address while its speaker is away. If the address was reached until then, it is tried in each
+	// round, because nobody else would notice that the node has stopped.
 	Absent string
+	// Expected: it counts as reached if this node has no verdict of its own.
+	Expected bool
 	// Request is that of a user who waits for the result, if there is one. The address is then tried at once, and earlier results do not count.
 	Request string
 }
@@ -112,7 +114,8 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 			s.connected.next, s.found.next = now, now
 		}
 		if s.Attempt != a { // the verdict remains until the next one, because most moves change nothing for clients
-			s.guarded = a.Absent != "" && (s.guarded && s.Absent == a.Absent || !bad(s.connected.verdict))
+			wasReached := good(s.connected.verdict) || s.connected.verdict == Unknown && a.Expected
+			s.guarded = a.Absent != "" && (s.guarded && s.Absent == a.Absent || wasReached)
 			s.Attempt, s.connected.next, s.found.next, s.answering, s.unanswered = a, soon, soon, 0, 0
 			if s.guarded {
 				s.connected.next = now

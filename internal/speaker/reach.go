@@ -232,9 +232,7 @@ func (r *reachPart) attempts(addr netip.Addr, wish map[reach.Key]reach.Attempt) 
 	}
 	for _, key := range w.services {
 		a := w.Attempt
-		if r.state.Services[key].Checks != cluster.ChecksPass {
-			a.Absent = "" // another failure would say nothing about the owner
-		}
+		a.Expected = a.Absent != "" && r.state.Services[key].Checks == cluster.ChecksPass
 		if a.Ports = r.portsOf(key, a.Source); a.Ports.Any() || a.Ask {
 			wish[reach.Key{Service: key, Addr: addr}] = a
 		}

@@ -119,8 +119,8 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 
 // With policy Local and no pod here, this node announces nothing that the session would change.
 // This speaker may just have started, so only the Service's condition shows that a firewall has always dropped the checks.
-func TestServiceWhoseChecksDoNotPassSaysNothingAboutItsAbsentOwner(t *testing.T) {
-	for checks, want := range map[cluster.Checks]string{cluster.ChecksPass: "n2", cluster.ChecksInconclusive: "", cluster.ChecksFail: ""} {
+func TestAbsentOwnerIsExpectedToServeUnlessTheConditionDoubtsIt(t *testing.T) {
+	for checks, want := range map[cluster.Checks]bool{cluster.ChecksPass: true, cluster.ChecksInconclusive: false, cluster.ChecksFail: false} {
 		synctest.Test(t, func(t *testing.T) {
 			driver := &fakeReach{}
 			w := newWorldWith(t, func(l *Loop) { l.TryAddresses(driver) })
@@ -135,8 +135,8 @@ func TestServiceWhoseChecksDoNotPassSaysNothingAboutItsAbsentOwner(t *testing.T)
 			w.ring.become(nil, n2)
 			time.Sleep(time.Second)
 			synctest.Wait()
-			if got := slices.Collect(maps.Values(driver.wish)); len(got) != 1 || got[0].Absent != want {
-				t.Errorf("checks %d: n1 tries %+v, want the absent owner %q", checks, got, want)
+			if got := slices.Collect(maps.Values(driver.wish)); len(got) != 1 || got[0].Expected != want {
+				t.Errorf("checks %d: n1 tries %+v, want Expected: %t", checks, got, want)
 			}
 		})
 	}
