@@ -143,10 +143,10 @@ func (q *queue) defend(addr netip.Addr, now time.Time) {
 	}
 }
 
-// retake announces an address as if it had just been taken over, unless its announcements are under way.
+// retake announces an address as if it had just been taken over, unless its announcements are under way. A probe follows the first.
 func (q *queue) retake(addr netip.Addr, now time.Time) {
 	if e, ok := q.entries[subject{addr: addr}]; !ok || e.quiet || e.class == refresh {
-		q.add(addr, now)
+		q.put(&entry{subject: subject{addr: addr}, at: now, class: takeover, reminders: 1})
 	}
 }
 
