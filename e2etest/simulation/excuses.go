@@ -161,8 +161,9 @@ func (s *service) wasKilled() bool {
 // has just started, or has hung with it.
 func (s *service) hasReturningHeir() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
-		hasHung := n == s.former.owner && time.Since(n.apartFrom[n].last) <= aftermath/2
-		return hasHung || s.couldGoTo(n) && min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2
+		isBackInGossip := time.Since(n.apartFrom[n].last) <= aftermath/2
+		isBack := isBackInGossip && n.internal.works() || min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2
+		return s.couldGoTo(n) && isBack || n == s.former.owner && isBackInGossip
 	})
 }
 

@@ -186,6 +186,9 @@ func (s *State) updateView(now time.Time) {
 		if s.sight = s.countMembers(nil); s.sight == viewMajority && before != viewMajority {
 			s.reunite(now)
 		}
+		if before == viewMinority {
+			s.Rejoined = now
+		}
 		s.starting, s.RewrittenAt = false, ""
 		for _, m := range s.Members {
 			s.starting = s.starting || isStarting(m)

@@ -30,6 +30,7 @@ type State struct {
 
 	Steady   bool            // this node has seen the majority for PartingTime: a member that it loses now is lost to all
 	Reunited time.Time       // when this node last began to see the majority
+	Rejoined time.Time       // when it last left a minority
 	sight    view            // how much of the cluster this node sees in the ring
 	view     view            // the same, or viewMinority for a while after this speaker was suspended
 	starting bool            // a member has not reported its interfaces yet

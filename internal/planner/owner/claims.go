@@ -108,9 +108,9 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 }
 
 // isContested reports whether a node that could not know better has claimed an address from its owner since the last Decision: it
-// is in a minority, or takes the address for a new one.
-func (a *address) isContested() bool {
-	isMistaken := a.claim.Weak() || a.phase == owning && a.claim.First() && !a.claim.Checked
+// is in a minority, or took the address for a new one. If it has found it free, only a steady majority knows better.
+func (a *address) isContested(s *cluster.State) bool {
+	isMistaken := a.claim.Weak() || a.phase == owning && a.claim.First() && (!a.claim.Checked || s.Steady)
 	return isMistaken && !a.claim.Last() && a.decision.Owner != "" && a.decision.Owner != a.claim.Node
 }
 
@@ -118,12 +118,12 @@ func (a *address) isContested() bool {
 // not forwarded, so the first node of the majority that learns of the minority's claim must reject it.
 func (p *Planner) keeper(a *address, now time.Time) string {
 	owner := a.decision.Owner
-	if !a.isContested() || !p.cluster.OnGreaterSide() || now.Before(p.cluster.LinkSettled()) {
+	if !a.isContested(p.cluster) || !p.cluster.OnGreaterSide() || now.Before(p.cluster.LinkSettled()) {
 		return ""
 	}
 	hasServed := a.phase == owning
 	if owner != p.self {
-		hasServed = p.cluster.Steady && p.cluster.Fate(owner) != cluster.Lost
+		hasServed = !now.Before(p.cluster.Rejoined.Add(cluster.PartingTime)) && p.cluster.Fate(owner) != cluster.Lost
 	}
 	if !hasServed || p.fieldOf(a).Judge(owner, a.electorate.Rebalance).Why != election.Fit {
 		return ""
@@ -178,7 +178,7 @@ func (p *Planner) mayClaim(a *address, why election.Reason, now time.Time) bool 
 		return !now.Before(p.opens(a))
 	case needsEvidence(why):
 		return p.isProven(a, now)
-	case a.isSilentOn(p.self) && a.result.Owner != "" && !a.isSilentOn(a.result.Owner):
+	case a.isSilentOn(p.self) && a.result.Owner != "" && (why.Optional() || !a.isSilentOn(a.result.Owner)):
 		return false // it could not serve either, and what it knows of the owner may be old
 	}
 	return !why.Optional() || p.cluster.OnGreaterSide()
@@ -217,7 +217,7 @@ func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) elect
 // nextClaim returns the claim that gives an address to a node.
 func (p *Planner) nextClaim(a *address, node string) election.Claim {
 	unheard := p.unheard // a node that is cut off loses others one by one
-	if a.isContested() && node == a.decision.Owner {
+	if a.isContested(p.cluster) && node == a.decision.Owner {
 		unheard = nil // the other side has just passed on its own suspicions, and would contest a weak claim in turn
 	}
 	next := a.claim.Next(node, p.cluster.OnGreaterSideWithout(unheard))
