@@ -90,7 +90,7 @@ func (s *service) wouldBalance(n *node) bool {
 	shares := map[*node]int{}
 	for _, o := range s.w.services {
 		switch {
-		case !o.hasPodOn(s.owner) || !o.hasPodOn(n):
+		case o.hasPodOn(s.owner) != o.hasPodOn(n):
 		case o.name == s.w.script.Stranger: // the wire does not show which node waits for this address
 			shares[s.owner]++
 		case !o.isNew:

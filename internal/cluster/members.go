@@ -145,6 +145,9 @@ func Gained(before, now []network.Interface) bool {
 // Doubt notes that this speaker was suspended.
 func (s *State) Doubt() { s.slept.now, s.Linked.now = true, true }
 
+// DoubtEnds returns until when a speaker that was suspended counts as a minority. By then, gossip shows who is still there.
+func (m *Moments) DoubtEnds() time.Time { return m.slept.At.Add(PartingTime) }
+
 // view is how much of the cluster a node sees in the ring.
 type view int
 
@@ -197,7 +200,7 @@ func (s *State) updateView(now time.Time) {
 			}
 		}
 	}
-	if s.view = s.sight; now.Before(s.slept.At.Add(doubtTime)) {
+	if s.view = s.sight; now.Before(s.DoubtEnds()) {
 		s.view = viewMinority
 	}
 	s.Steady = s.view == viewMajority && !now.Before(s.Reunited.Add(PartingTime))

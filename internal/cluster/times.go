@@ -11,10 +11,6 @@ const (
 	// paused, or there was no CPU time.
 	Pulse = 500 * time.Millisecond
 
-	// doubtTime is how long a speaker that was suspended considers itself part of a minority. Its information about the others is old: they
-	// may have taken over its addresses.
-	doubtTime = 5 * time.Second
-
 	// PartingTime is how long after the loss of a member this node does not yet rely on its majority against nodes that answer on the link.
 	// When the gossip cluster falls apart, its members lose each other one by one, and find each other again in the same way.
 	PartingTime = 2 * NewsTime

@@ -90,6 +90,9 @@ func (l *Loop) step() (wake time.Time) {
 	case !l.health.Equal(l.completed(l.health)):
 		l.setHealth(l.health)
 	}
+	if ends := l.state.DoubtEnds(); ends.After(c.now) {
+		wake = sooner(wake, ends)
+	}
 	return sooner(wake, l.unproven)
 }
 
