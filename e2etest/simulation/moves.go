@@ -66,7 +66,9 @@ func (s *service) mayLeave(n *node) bool {
 	lacksStandIn := n == s.owner && s.needsStandIn() && (time.Since(s.seen) >= 400*time.Millisecond || !s.isForwardedBy(n))
 	// Gossip probes the node of a speaker that has just stopped only once.
 	hasJustStopped := !n.takesPart() && s.w.now()-n.attended <= 200*time.Millisecond
-	missesItsKernel := func(o *node) bool { return hasJustStopped && !o.has(script.PowerOff) && !o.internal.reaches(n.internal) }
+	missesItsKernel := func(o *node) bool {
+		return hasJustStopped && !o.has(script.PowerOff) && !o.internal.reaches(n.internal)
+	}
 	followsPods := s.local || s.w.script.Option != script.NoSteering
 	return slices.ContainsFunc(s.w.nodes, isConnectedBetter) ||
 		n.has(script.PowerOff, script.Pause, script.Halt, script.Cordon, script.Drain) ||
