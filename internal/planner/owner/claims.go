@@ -238,11 +238,11 @@ func (a *address) returnsTo(self string) string {
 	return d.node
 }
 
-// hasMisjudgedMajority reports whether this node has just taken an address from a lost node, and now finds itself in a minority.
+// hasMisjudgedMajority reports whether this node has just taken an address for a fault of its owner, and now finds itself in a minority.
 // The members of a partition lose each other one by one, so its claim must become weak.
 func (a *address) hasMisjudgedMajority(s *cluster.State, now time.Time) bool {
 	d := a.dispute
-	hasJustTaken := a.claim.Node == s.Self && d != nil && d.why == election.NotAlive && now.Before(d.until)
+	hasJustTaken := a.claim.Node == s.Self && d != nil && now.Before(d.until)
 	return hasJustTaken && !a.claim.Weak() && !s.OnGreaterSide()
 }
 
