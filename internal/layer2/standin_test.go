@@ -185,14 +185,18 @@ func TestStandInMAC(t *testing.T) {
 
 // A node that gossip has lost can take an address before the stand-in begins.
 func TestStandInTakesAnAddressBackFromALostPeer(t *testing.T) {
-	for vip, bits := range map[string]string{"192.0.2.100": "/24", "2001:db8::100": "/64"} {
+	for _, vip := range []string{"192.0.2.100", "2001:db8::100"} {
 		t.Run(vip, func(t *testing.T) {
 			n, a := startOnLink(t)
-			n.addAddress("lan0", vip+bits)
 			w := n.tap("lan0")
 			a.SetPeers(macs(absentMAC, theirs(ourMAC)))
 			a.SetPeers(macs(absentMAC))
 			a.Set(inPlace(vip))
+			w.until("a request for the address", func(f []byte) bool {
+				m, ok := parse(f)
+				return ok && !m.probe && m.requested == netip.MustParseAddr(vip)
+			})
+			w.claim(vip, theirs(ourMAC))
 			w.until("the probe to which the peer yields", func(f []byte) bool { return isProbe(f, vip) })
 			w.until("an announcement of the owner's MAC, from that of the stand-in", func(f []byte) bool {
 				m, _ := parse(f)
