@@ -9,13 +9,12 @@ import (
 
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/steering/conntrack"
 )
 
 // This file has the server's goroutines that read the kernel's table of connections, which can take long.
 
 const (
-	// unansweredAfter is how long a pod may take to answer the first packet of a connection.
-	unansweredAfter = 300 * time.Millisecond
 	// forgetTime is how long connections without an answer are removed from the kernel's table.
 	forgetTime = 10 * time.Second
 	// lingeringInterval is the time between two checks for lingering connections. These end, and a client with an outdated ARP
@@ -26,7 +25,7 @@ const (
 // forget removes unanswered connections from the kernel's table for some time after a node is gone, or after the rules of
 // kube-proxy have returned. kube-proxy itself removes UDP flows only when it starts, and when pods change.
 func (s *server) forget(ctx context.Context) {
-	tick := time.NewTicker(unansweredAfter)
+	tick := time.NewTicker(conntrack.AnswerTime)
 	tick.Stop() // until the first signal
 	defer tick.Stop()
 	for until := (time.Time{}); ; {
@@ -35,7 +34,7 @@ func (s *server) forget(ctx context.Context) {
 			return
 		case <-s.stuck:
 			until = time.Now().Add(forgetTime)
-			tick.Reset(unansweredAfter)
+			tick.Reset(conntrack.AnswerTime)
 		case <-tick.C:
 			if time.Now().After(until) {
 				tick.Stop()
@@ -45,7 +44,7 @@ func (s *server) forget(ctx context.Context) {
 			s.mu.Lock()
 			err := s.kernel.Unanswered(s.table)
 			s.mu.Unlock()
-			tick.Reset(max(unansweredAfter, 3*time.Since(began))) // with many connections, changes would wait
+			tick.Reset(max(conntrack.AnswerTime, 3*time.Since(began))) // with many connections, changes would wait
 			if err != nil {
 				level.Warn(s.logger).Log("msg", "cannot forget connections that reach no pod: some clients wait until they give up", "err", err)
 			}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -83,13 +84,14 @@ func Forget(connections []Connection) error {
 }
 
 // Lingering returns the addresses to which this node has open TCP connections although it gets no new ones. It removes the closed
-// ones. Their clients can use the same ports for connections on other nodes, and the kernel does not always see that such packets
-// do not fit an entry.
+// ones, and those whose SYN gets no answer. Their clients can use the same ports on other nodes. Such an entry may then capture
+// their packets, or keep a search from ending with a reset.
 func Lingering(t steering.Table) (out network.AddressFilter, err error) {
 	if len(t.Served) == len(t.Addresses) {
 		return out, nil
 	}
 	var closed [][]byte
+	unanswered := Unanswered{waiting: map[flow]bool{}}
 	err = entries(false, func(e entry, raw []byte) {
 		switch {
 		case !e.isTCPTo(t) || !t.Lingers(e.to.Addr()):
@@ -97,9 +99,16 @@ func Lingering(t steering.Table) (out network.AddressFilter, err error) {
 			out.Add(e.to.Addr())
 		case e.state == tcpTimeWait:
 			closed = append(closed, slices.Clone(raw))
+		case e.mayBeStuck():
+			unanswered.waiting[e.flow] = true
 		}
 	})
-	return out, errors.Join(err, forget(closed))
+	err = errors.Join(err, forget(closed))
+	if len(unanswered.waiting) > 0 {
+		time.Sleep(AnswerTime)
+		err = errors.Join(err, unanswered.Forget(t))
+	}
+	return out, err
 }
 
 // isOpen reports whether a TCP connection has finished its handshake, and can still send in at least one direction.
@@ -124,6 +133,9 @@ func (e entry) mayBeStuck() bool {
 	}
 	return e.protocol == unix.IPPROTO_UDP && !e.answered && e.server == e.to && e.source == e.from
 }
+
+// AnswerTime is how long a pod may take to answer the first packet of a connection.
+const AnswerTime = 300 * time.Millisecond
 
 // Unanswered finds connections whose first packet has had no answer for a while. It is not safe for concurrent use.
 type Unanswered struct {

@@ -57,6 +57,35 @@ func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
 	})
 }
 
+// A SYN goes to a pod of n1 that has just ended. The client repeats it after the address has moved, and n2 answers.
+func TestUnansweredSYNOnAFormerOwnerLeavesNoClientHanging(t *testing.T) {
+	const port = 20000
+	c := newCluster(t)
+	c.steers()
+	c.owned("n1")
+	older := c.connect(4)
+	c.nft("n1", fmt.Sprintf("table ip ended { chain out { type filter hook output priority -300; tcp dport %d drop; }; }", port))
+	c.in(lab.Client, func() error {
+		d := net.Dialer{Timeout: 200 * time.Millisecond, LocalAddr: &net.TCPAddr{Port: port}}
+		if _, err := d.Dial("tcp", netip.AddrPortFrom(vips[0], 80).String()); err == nil {
+			return errors.New("the first SYN has an answer")
+		}
+		return nil
+	})
+	c.owned("n2")
+	repeated := []*conn{c.dial(vips[0], 64, port)}
+	c.in("n1", func() error {
+		_, err := conntrack.Lingering(c.table("n1"))
+		return err
+	})
+
+	c.search = func(_ string, s *steering.Search) { s.Ask = without(s.Ask, "n2") }
+	c.steers()
+	c.owned("n3")
+	c.expect("reset", "n2 is no longer asked", repeated)
+	c.expect("alive", "n1 has removed the SYN", older)
+}
+
 func TestOnlyUDPFlowsWithoutAPodBeginAgain(t *testing.T) {
 	c := newCluster(t)
 	c.owned("n1")
