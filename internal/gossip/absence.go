@@ -85,14 +85,22 @@ type nodeProbe struct {
 	present bool
 }
 
-// failed reports whether the probe has ended without an answer.
-func (p *nodeProbe) failed() bool {
+func (p *nodeProbe) ended() bool {
 	select {
 	case <-p.done:
-		return !p.present
+		return true
 	default:
 		return false
 	}
+}
+
+// isUp reports whether the kernel of a node is known to answer. s.mu must be held.
+func (s *absences) isUp(node string) bool {
+	if a := s.byNode[node]; a != nil && a.phase == away {
+		return a.misses == 0
+	}
+	p := s.probes[node]
+	return p != nil && p.ended() && p.present
 }
 
 // probe starts to probe a node, unless a probe is running or recent. s.mu must be held.
@@ -194,7 +202,7 @@ func (s *absences) lose(m record) (open bool) {
 		return false
 	}
 	probe := s.probe(m.Node, m.Addr)
-	if probe.failed() { // as usual for a dead node. An absence would cost its heirs one more step
+	if probe.ended() && !probe.present { // as usual for a dead node. An absence would cost its heirs one more step
 		return false
 	}
 	a := s.begin(checking, m, s.cfg.RestartGrace)

@@ -360,9 +360,9 @@ func TestAbsenceEndsWhenTheNodeDies(t *testing.T) {
 	})
 }
 
-// n3 stops answering. If this node is cut off, the absent n2 must not count toward its majority either.
-func TestAbsentMemberIsSuspectedWithAnotherUntilItsNodeAnswers(t *testing.T) {
-	for isCutOff, want := range map[bool]string{false: "[n3]", true: "[n2 n3]"} {
+// The speaker of n3 stops answering. If this node is cut off, the absent n2 must not count toward its majority either.
+func TestMembersAreSuspectedUntilTheirNodesAnswer(t *testing.T) {
+	for isCutOff, want := range map[bool]string{false: "[]", true: "[n2 n3]"} {
 		synctest.Test(t, func(t *testing.T) {
 			answers := func(within time.Duration, _ ...netip.AddrPort) bool {
 				if isCutOff {
@@ -379,7 +379,7 @@ func TestAbsentMemberIsSuspectedWithAnotherUntilItsNodeAnswers(t *testing.T) {
 			r.membership.NotifyJoin(&memberlist.Node{Name: "n3", Addr: net.IPv4(192, 0, 2, 13), Port: 7947, DMax: speaksHeartbeats, Meta: health})
 			r.membership.handleSuspicion("n3")
 			synctest.Wait()
-			if got := fmt.Sprint(slices.Sorted(slices.Values(r.Suspected()))); got != want {
+			if got := fmt.Sprint(r.Suspected()); got != want {
 				t.Errorf("cut off: %t. It suspects %s, want %s", isCutOff, got, want)
 			}
 		})

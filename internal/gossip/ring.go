@@ -206,22 +206,21 @@ func (r *Ring) Nodes() (members, unattendedNodes []Member) {
 // result in one value.
 func (r *Ring) Changed() <-chan struct{} { return r.changed }
 
-// Suspected returns the members that have stopped answering, in any order: those that may soon be lost, and those that were lost a
-// moment ago. Of a member that is away, only the answers of its kernel count.
+// Suspected returns the members of which neither the speaker nor the kernel answers, sorted. They may soon be lost, or were lost
+// a moment ago.
 func (r *Ring) Suspected() (nodes []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, p := range r.membership.detector.monitored {
-		if a := r.absences.of(p.addr.Name); p.suspected() && (a == nil || a.phase != away) {
+		if p.suspected() {
 			nodes = append(nodes, p.addr.Name)
 		}
 	}
-	for node, a := range r.absences.byNode {
-		if a.phase == away && a.misses > 0 {
-			nodes = append(nodes, node)
-		}
+	for _, m := range r.absences.list(away) {
+		nodes = append(nodes, m.Node)
 	}
-	return nodes
+	slices.Sort(nodes)
+	return slices.DeleteFunc(slices.Compact(nodes), r.absences.isUp)
 }
 
 // SuspectedChanged receives a value when a member is suspected, or has answered again.
