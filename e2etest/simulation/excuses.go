@@ -71,9 +71,14 @@ var limits = []*limit{
 		[]Rule{Unanswered, Unserved}, (*service).hasReturningHeir,
 	},
 	{
+		excuse.Limit{Name: "an owner fails again", Most: time.Second, Page: "ownership.md",
+			Quote: "Gossip needs up to a second longer to give up a node that has just returned"},
+		[]Rule{Unanswered, Unserved}, (*service).hasFlappingOwner,
+	},
+	{
 		excuse.Limit{Name: "claims meet after a partition", Most: lookInterval, Page: "ownership.md",
 			Quote: "the address can move once more when the partition heals"},
-		[]Rule{Moved}, func(s *service) bool { return s.wasTakenInDoubt() || s.hadNoMajority() },
+		[]Rule{Moved}, func(s *service) bool { return s.meetsClaim(s.former) },
 	},
 	lateUplink,
 	{
@@ -117,10 +122,10 @@ func (s *service) check(rule Rule, violated bool) {
 
 // isMissed reports whether a node that gets the clients has an outdated Service, or each node that could take the address does.
 func (s *service) isMissed() bool {
-	involved := slices.Concat(s.named, s.cached(), []*node{s.owner})
-	if s.needsStandIn() {
-		involved = s.w.nodes
+	if s.needsStandIn() || slices.ContainsFunc(s.named, func(n *node) bool { return !n.takesPart() }) {
+		return slices.ContainsFunc(s.w.nodes, s.isOutdatedOn)
 	}
+	involved := slices.Concat(s.named, s.cached(), []*node{s.owner})
 	for n, named := range s.apart {
 		if s.isNew && named.After(s.since) { // its claim may have won meanwhile
 			involved = append(slices.Clip(involved), n)
@@ -133,17 +138,19 @@ func (s *service) isMissedBy(n *node) bool {
 	return n != nil && n.speaks() && n.lan.reachesCore() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.services[s], s.inAPI())
 }
 
-// hasOutdatedHeir reports whether a node that could take the address has missed a change of the Service or of a Node.
+// isOutdatedOn reports whether a speaker has missed a change of the Service or of a Node.
+func (s *service) isOutdatedOn(n *node) bool {
+	return s.isMissedBy(n) || n.speaks() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.nodes, s.w.nodesInAPI())
+}
+
 func (s *service) hasOutdatedHeir() bool {
-	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
-		return s.couldGoTo(n) && (s.isMissedBy(n) || !n.reachesAPI() && !reflect.DeepEqual(n.process.api.nodes, s.w.nodesInAPI()))
-	})
+	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && s.isOutdatedOn(n) })
 }
 
 // isHandedOver reports whether the address has a cause to move, or has just had one to leave a node that still answers.
 func (s *service) isHandedOver() bool {
 	isLeaving := func(n *node) bool { return time.Since(s.leaves[n]) <= aftermath }
-	return s.mayMove() || s.isMissed() || slices.ContainsFunc(s.named, isLeaving)
+	return s.mayMove() || s.isMissed() || s.meetsClaim(s.tenure) || slices.ContainsFunc(s.named, isLeaving)
 }
 
 // isBehindUplink reports whether a node on a switch without an uplink has the address.
@@ -167,23 +174,21 @@ func (s *service) hasReturningHeir() bool {
 	})
 }
 
-// wasTakenInDoubt reports whether the former owner claimed the address in a partition that has just healed, and either had no
-// majority or could not know the earlier claims.
-func (s *service) wasTakenInDoubt() bool {
-	from := s.former.owner
-	return slices.ContainsFunc(s.w.nodes, func(o *node) bool {
-		gap := from.apartFrom[o]
-		hasHealed := from.internal.reaches(o.internal) && time.Since(gap.last) <= aftermath
-		return hasHealed && (s.former.since.After(gap.first) && s.former.isWeak || o != from && from.joined.After(gap.first))
-	})
+// hasFlappingOwner reports whether the owner's last fault began within a second after it had returned to gossip.
+func (s *service) hasFlappingOwner() bool {
+	return s.owner != nil && s.owner.hit.After(s.owner.returned) && s.owner.hit.Sub(s.owner.returned) <= time.Second
 }
 
-// hadNoMajority reports whether the new owner has had the address on its side of a partition that has just healed, and the former one lacked the
-// majority on the other side.
-func (s *service) hadNoMajority() bool {
-	gap := s.owner.apartFrom[s.former.owner]
-	hadIt := time.Since(s.apart[s.owner]) <= aftermath || s.apart[s.owner].After(gap.first) && time.Since(gap.last) <= aftermath
-	return hadIt && time.Since(s.former.owner.doubtful) <= aftermath
+// meetsClaim reports whether a partition has just healed in which an owner lacked the majority, or lost the earlier claims by a
+// restart. Either it took the address meanwhile, or a node on the other side did.
+func (s *service) meetsClaim(t tenure) bool {
+	return t.owner != nil && slices.ContainsFunc(s.w.nodes, func(n *node) bool {
+		gap := t.owner.apartFrom[n]
+		meetsOnLink := time.Since(s.apart[n]) <= aftermath
+		hasHealed := n != t.owner && time.Since(gap.last) <= aftermath && (meetsOnLink || t.owner.internal.reaches(n.internal))
+		wasInDoubt := gap.beganBy(t.owner.doubtful) || gap.beganBy(t.owner.joined)
+		return hasHealed && wasInDoubt && slices.ContainsFunc([]time.Time{t.since, t.owner.joined, s.apart[n]}, gap.beganBy)
+	})
 }
 
 // allCandidates reports whether some nodes could take the address, and something is true of each.
@@ -282,7 +287,7 @@ func (s *service) isDisturbed() bool {
 	if s.owner != nil && s.owner.abandoned || s.foundNoHeir() {
 		return true
 	}
-	isHit := s.mayMove() || s.needsStandIn() || s.deleted() || time.Since(s.owner.hit) < aftermath
+	isHit := s.mayMove() || s.needsStandIn() || s.deleted() || min(time.Since(s.owner.hit), time.Since(s.podless)) < aftermath
 	return isHit && time.Since(s.disturbed) < aftermath
 }
 

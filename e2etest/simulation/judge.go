@@ -44,15 +44,15 @@ type record struct {
 	draws     map[*node]time.Time // and to go to one
 
 	served    time.Duration                     // when an answer last named a node that serves
+	podless   time.Time                         // when no pod last ran
 	disturbed time.Time                         // see noteChange
 	excused   map[Rule]map[*limit]time.Duration // for the rules that are violated now
 }
 
 // tenure is the time for which a node has an address.
 type tenure struct {
-	owner  *node // or nil
-	since  time.Time
-	isWeak bool // it could not rely on a majority then
+	owner *node // or nil
+	since time.Time
 }
 
 func newRecord() record {
@@ -138,8 +138,11 @@ func (s *service) judge() {
 	if served {
 		s.served = s.w.now()
 	}
+	if !slices.ContainsFunc(s.pods, pod.runs) {
+		s.podless = time.Now()
+	}
 	// With policy Cluster, no node can know better than the majority which pods work.
-	isBetter := func(n *node) bool { return s.couldGoTo(n) && (s.local || n.hasMajority()) }
+	isBetter := func(n *node) bool { return s.couldGoTo(n) && (s.local || n.seesMajority()) }
 	misleads := func(n *node) bool { return !s.servedBy(n) && !slices.Contains(s.named, n) }
 	isAnnouncing := func(n *node) bool { return time.Since(s.announced[n]) <= 2*latency } // the frame has not arrived yet
 	s.check(Unanswered, !answered && slices.ContainsFunc(s.w.nodes, s.couldGoTo))

@@ -35,7 +35,7 @@ func (s *service) movesWithoutCause() bool {
 	isLeftOver := to == s.former.owner && s.leaves[to].After(since) && !from.speaks() // of a hand-over to a speaker that has stopped
 	s.seen, s.isNew = time.Now(), false
 	if wasNew || from != to {
-		s.former, s.tenure = s.tenure, tenure{to, s.seen, !to.seesMajority() || time.Since(to.apartFrom[to].last) <= aftermath}
+		s.former, s.tenure = s.tenure, tenure{to, s.seen}
 	}
 	if wasNew || from == to {
 		return false
@@ -59,20 +59,20 @@ func (s *service) mayMove() bool {
 func (s *service) mayLeave(n *node) bool {
 	isConnectedBetter := func(o *node) bool {
 		isGreaterHalf := o == s.w.nodes[0] && 2*(o.companions+1) == len(s.w.nodes) && o != n && !o.internal.reaches(n.internal)
-		hearsMore := o.lan.reachesCore() && !n.lan.reachesCore() || o.lan.works() && !n.lan.works()
-		return hearsMore || o.companions > n.companions || isGreaterHalf && o.lan.works()
+		findsItSilent := !n.lan.reachesCore() && o.lan.hearsAny() && !o.lan.reaches(n.lan)
+		return findsItSilent || o.companions > n.companions || isGreaterHalf && o.lan.works()
 	}
 	// A node that gossip has lost asks for that long. Other rules judge the gap.
 	lacksStandIn := n == s.owner && s.needsStandIn() && (time.Since(s.seen) >= 400*time.Millisecond || !s.isForwardedBy(n))
 	// Gossip probes the node of a speaker that has just stopped only once.
-	hasJustStopped := !n.takesPart() && s.w.now()-n.attended <= 200*time.Millisecond
+	hasJustStopped := !n.takesPart() && n.attended > 0 && s.w.now()-n.attended <= 200*time.Millisecond
 	missesItsKernel := func(o *node) bool {
 		return hasJustStopped && !o.has(script.PowerOff) && !o.internal.reaches(n.internal)
 	}
 	followsPods := s.local || s.w.script.Option != script.NoSteering
 	return slices.ContainsFunc(s.w.nodes, isConnectedBetter) ||
 		n.has(script.PowerOff, script.Pause, script.Halt, script.Cordon, script.Drain) ||
-		n.hasReadDrain() || n.abandoned || lacksStandIn || slices.ContainsFunc(s.w.nodes, missesItsKernel) ||
+		n.seemsDrained() || n.abandoned || lacksStandIn || slices.ContainsFunc(s.w.nodes, missesItsKernel) ||
 		followsPods && !s.hasPodOn(n)
 }
 
@@ -84,7 +84,8 @@ func (s *service) mayGoTo(n *node) bool {
 		s.wouldBalance(n)
 }
 
-// wouldBalance reports whether the owner has several addresses that a node could have too, and that node has fewer of these.
+// wouldBalance reports whether the owner has several addresses that a node could have too, and that node has fewer with the same
+// choice of nodes.
 func (s *service) wouldBalance(n *node) bool {
 	if s.owner == nil || s.w.script.Option == script.NoSteering || !s.hasPodOn(n) {
 		return false
@@ -95,6 +96,7 @@ func (s *service) wouldBalance(n *node) bool {
 		case o.hasPodOn(s.owner) != o.hasPodOn(n):
 		case o.name == s.w.script.Stranger: // the wire does not show which node waits for this address
 			shares[s.owner]++
+		case o.owner == n && slices.ContainsFunc(s.w.nodes, func(at *node) bool { return o.hasPodOn(at) != s.hasPodOn(at) }):
 		case !o.isNew:
 			shares[o.owner]++
 		}

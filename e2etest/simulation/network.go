@@ -102,6 +102,10 @@ func (p *port) reaches(to *port) bool {
 	return p.network == to.network && p.works() && to.works() && p.island() == to.island()
 }
 
+func (p *port) hearsAny() bool {
+	return slices.ContainsFunc(p.w.ports, func(o *port) bool { return o != p && p.reaches(o) })
+}
+
 // transit returns how long one frame takes to another port, and whether it arrives.
 func (p *port) transit(to *port) (takes time.Duration, arrives bool) {
 	takes = between(latency, 2*latency)

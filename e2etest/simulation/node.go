@@ -59,11 +59,15 @@ func (n *node) reachesAPI() bool { return n.internal.reachesCore() && !n.has(scr
 func (n *node) hasMajority() bool { return 2*(n.companions+1) > len(n.w.nodes) }
 
 func (n *node) countCompanions() {
+	before := n.companions
 	n.companions = 0
 	for _, o := range n.w.nodes {
 		if o != n && n.internal.reaches(o.internal) {
 			n.companions++
 		}
+	}
+	if n.companions > before {
+		n.returned = time.Now()
 	}
 }
 
@@ -75,9 +79,15 @@ func (n *node) speaks() bool { return n.process != nil && !n.process.paused && !
 // takesPart reports whether it has also finished its start.
 func (n *node) takesPart() bool { return n.speaks() && n.process.isReady() }
 
-// hasReadDrain reports whether the speaker last read that its node is cordoned or drained.
-func (n *node) hasReadDrain() bool {
-	return n.process != nil && (n.process.api.nodes[n.name].Cordoned || n.process.api.nodes[n.name].Draining)
+// seemsDrained reports whether a speaker last read that the node is cordoned or drained.
+func (n *node) seemsDrained() bool {
+	return slices.ContainsFunc(n.w.nodes, func(o *node) bool {
+		if o.process == nil {
+			return false
+		}
+		read := o.process.api.nodes[n.name]
+		return read.Cordoned || read.Draining
+	})
 }
 
 // reconcile starts, stops, pauses and informs the speaker, as the steps in force demand.

@@ -13,6 +13,7 @@ type past struct {
 	attended  time.Duration    // when its speaker last took part
 	abandoned bool             // see updateAbandoned
 	hit       time.Time        // when a step for it last began or ended
+	returned  time.Time        // when it last began to reach more nodes
 	joined    time.Time        // when its last speaker finished its start
 	offline   time.Time        // when clients last could not reach it
 	strayed   time.Time        // when they last could, but it had no majority
@@ -23,6 +24,8 @@ type past struct {
 // period is a series of looks.
 type period struct{ first, last time.Time }
 
+func (p period) beganBy(t time.Time) bool { return !t.Before(p.first) }
+
 // updatePast is called with each look.
 func (n *node) updatePast() {
 	now := time.Now()
@@ -30,7 +33,7 @@ func (n *node) updatePast() {
 	if n.speaks() && !n.takesPart() {
 		n.joined = now
 	}
-	if !n.seesMajority() {
+	if !n.seesMajority() || n.has(script.Hang) {
 		n.doubtful = now
 	}
 	if !n.lan.reachesCore() {

@@ -17,7 +17,7 @@ import (
 // quickPlays is how often CI plays one script at most.
 const quickPlays = 100
 
-var showTrace = flag.Bool("story", false, "print what happens in each script, also if it gives the expected verdict")
+var showTrace = flag.Bool("story", false, "print what happens in each script, and in each random history that fails")
 
 func parse(t *testing.T, text string) script.Script {
 	t.Helper()

@@ -83,10 +83,14 @@ type search struct {
 
 // play plays a history. For the first failure of each kind, it returns a short script to keep.
 func (s *search) play(t *testing.T, seed uint64, history script.Script) (found string) {
-	result := Play(t, history, &s.tally, nil)
+	var trace strings.Builder
+	result := Play(t, history, &s.tally, &trace)
 	s.moves.Add(int64(result.Moves))
 	if result.Broken == "" {
 		return ""
+	}
+	if *showTrace { // a race may not happen again
+		t.Logf("-seed %d: %s\n%vwhat happened:\n%v", seed, result.Message, history, &trace)
 	}
 	history.Fails = string(result.Broken)
 	fails := func(simpler script.Script) bool {
