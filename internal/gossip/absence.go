@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/go-kit/log/level"
+	"github.com/hashicorp/memberlist"
 
 	"heraldlb.io/herald/internal/idle"
 )
@@ -152,6 +153,16 @@ func (s *absences) list(phases ...phase) (out []Member) {
 		}
 	}
 	slices.SortFunc(out, func(x, y Member) int { return strings.Compare(x.Node, y.Node) })
+	return out
+}
+
+// addresses returns the gossip addresses of the members that are away, or about to be. s.mu must not be held.
+func (s *absences) addresses() (out []memberlist.Address) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, m := range s.list(checking, away) {
+		out = append(out, memberlist.Address{Addr: m.Addr.String(), Name: m.Node})
+	}
 	return out
 }
 
@@ -444,12 +455,14 @@ func (s *absences) handleReport(b []byte) error {
 	until := time.Now().Add(min(left, s.cfg.RestartGrace))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
+	switch a := s.of(m.Node); {
 	case left == 0:
 		if s.wants(m.Node) && s.byNode[m.Node] == nil && len(s.members[m.Node].Health.Interfaces) == 0 {
 			s.leaveUnattended(m)
 			idle.Notify(s.changed)
 		}
+	case a != nil && a.member.instance == m.instance: // this member may have learned of the absence late
+		time.AfterFunc(left, a.cancel)
 	case !s.isNews(m, until):
 	case s.notReady != nil:
 		s.accept(m, until)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/go-kit/log/level"
 	"github.com/hashicorp/memberlist"
@@ -52,10 +53,22 @@ func (r *Ring) sendPending(ctx context.Context, ml *memberlist.Memberlist) {
 		for _, o := range r.outbox.takeHeartbeats() {
 			r.sealed.send(o)
 		}
-		for b := r.claims.next(directSize); b != nil; b = r.claims.next(directSize) {
-			send(ml, peers, b)
-			peers = peers[:min(len(peers), burstPeers)]
-		}
+		r.sendClaims(ml, peers)
+	}
+}
+
+// sendClaims sends the new claims of this member. An heir that misses one would claim the address too, before the digests show
+// the loss. So the first packet is sent twice, and also to members that are away: a speaker that hangs reads it when it resumes.
+func (r *Ring) sendClaims(ml *memberlist.Memberlist, peers []memberlist.Address) {
+	first := r.claims.next(directSize)
+	if first == nil {
+		return
+	}
+	all := slices.Concat(peers, r.absences.addresses())
+	send(ml, all, first)
+	time.AfterFunc(idle.Tick, func() { send(ml, all, first) })
+	for b := r.claims.next(directSize); b != nil; b = r.claims.next(directSize) {
+		send(ml, peers[:min(len(peers), burstPeers)], b)
 	}
 }
 

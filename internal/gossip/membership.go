@@ -250,6 +250,9 @@ func (s *membership) markAlive(p *liveness, now time.Time, secondhand bool) {
 	if m := s.detector.markAlive(p, now, secondhand); m != nil {
 		if isAvailable(m.Member) && s.absences.byNode[m.Node] == nil { // else it has kept its addresses
 			s.alarms.add(m.Node, now)
+			if s.isMonitor(m.Node) { // both sides may have made claims
+				s.requestExchange(p.addr)
+			}
 		}
 		s.update(*m)
 		s.count()
