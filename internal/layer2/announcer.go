@@ -261,7 +261,16 @@ func (a *Announcer) Remind() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, p := range a.ports {
-		p.remind()
+		p.changeQueue((*queue).remind)
+	}
+}
+
+// Repeat announces some of this node's addresses again at once, as if they had just arrived.
+func (a *Announcer) Repeat(addrs []netip.Addr) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, p := range a.ports {
+		p.changeQueue(func(q *queue, now time.Time) { q.restartAnnouncements(addrs, now) })
 	}
 }
 

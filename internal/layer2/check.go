@@ -13,7 +13,7 @@ import (
 type trial struct {
 	began, asked time.Time // first and last probe
 	linkWorked   bool      // the link worked at the last probe: a witness had been heard since the probe before
-	vouched      bool      // it began when a host outside the cluster was heard, so it needs no further witness
+	vouched      bool      // it repeats one without a witness, and began when a host outside the cluster was heard
 	repeated     bool      // the last probe was not the first
 }
 
@@ -97,17 +97,18 @@ func (p *port) finishCheck(addr netip.Addr, now time.Time) state {
 	delete(p.checks.trials, addr)
 	isAlone := !p.neighbors.canAsk() // the link may have only clients
 	hasGateway := p.uplink.gateway.addr.IsValid()
-	if t.reachedLink(p.heardWitness()) || t.vouched && !p.linkState().Failed() || isAlone && !hasGateway {
+	witnessed, isVouched := p.heardWitness(), t.vouched && !p.linkState().Failed()
+	if t.reachedLink(witnessed) || isVouched && !witnessed.Before(t.began) || isAlone && !hasGateway {
 		st.probing, st.unchecked = false, isAlone && !t.vouched
 		p.checks.free = append(p.checks.free, addr)
 		return st
 	}
-	p.checks.unwitnessed = true
+	p.checks.unwitnessed = p.checks.unwitnessed || !isVouched
 	hearsPeers := p.linkState() == network.LinkWorks && t.isWitnessed(p.neighbors.heard)
-	switch c := p.conflicts[addr]; {
-	case c != nil && p.node.originOf(c.mac) == outsider:
-		p.queue.probe(subject{addr: addr}, now.Add(holdInterval), probes, false)
-	case hasGateway && (isAlone || hearsPeers): // the gateway may be off for all hosts
+	switch {
+	case p.conflicts[addr].isWithOutsider(p.node):
+		p.queue.probe(subject{addr: addr}, now.Add(holdInterval), holdProbes, false)
+	case hasGateway && (isAlone || hearsPeers || isVouched): // the gateway may be off for all hosts
 		st.probing = false
 	case p.linkState().Failed():
 		p.queue.probe(subject{addr: addr}, now.Add(settleInterval), probes, false)
@@ -117,13 +118,16 @@ func (p *port) finishCheck(addr netip.Addr, now time.Time) state {
 	return st
 }
 
-// checkAgain probes for the addresses that were not found free, when the port hears a part of its link that it did not before.
+// checkAgain is called when the port hears a part of its link that it did not before. It probes for the addresses that were not
+// found free. A stand-in sends no announcements that a lost node there would notice, so it asks for its addresses too.
 func (p *port) checkAgain(now time.Time, vouched bool) {
 	p.checks.unwitnessed = p.checks.unwitnessed && !vouched
 	for addr, st := range p.addrs {
 		if st.unchecked && !p.node.quiesced.Load() {
 			p.checks.trials[addr] = &trial{began: now, vouched: vouched}
 			p.probeAgain(addr, now)
+		} else if st.standIn && !st.probing && p.node.hasLostAny() {
+			p.enqueue(addr, st)
 		}
 	}
 	p.wakeSender()

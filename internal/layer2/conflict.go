@@ -25,6 +25,17 @@ func (c *conflict) isGivenUpBy(request message) bool {
 	return request.from == c.mac && request.claimed.IsValid() && request.claimed != request.requested
 }
 
+// isWithOutsider reports whether the other host is outside the cluster. c may be nil, as for probesToEnd.
+func (c *conflict) isWithOutsider(n *node) bool { return c != nil && n.originOf(c.mac) == outsider }
+
+// probesToEnd returns how many probes must be unanswered until this node uses the address.
+func (c *conflict) probesToEnd(n *node) int {
+	if c.isWithOutsider(n) {
+		return holdProbes
+	}
+	return probes
+}
+
 func (c *conflict) report(addr netip.Addr, ifname string) Conflict {
 	return Conflict{Addr: addr, MAC: c.mac, Interface: ifname, Held: c.held}
 }
@@ -37,6 +48,8 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 		q.answer = Answer{MAC: mac}
 		q.queueProbes(p.queue, now.Add(q.probeDelay(now)))
 	}
+	// Two nodes that have never met can find an address free at the same time.
+	mayBeUnmetNode := sender == outsider && p.node.minority.Load() && p.queue.hasJustProbed(addr)
 	st, ok := p.addrs[addr]
 	switch {
 	case !ok || mac == st.mac:
@@ -51,7 +64,7 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 		p.queue.retake(addr, now)
 		p.wakeSender()
 		return nil, answered
-	case p.node.hasLost(mac) && bytes.Compare(mac[:], st.mac[:]) < 0 && !p.node.addresses.Has(addr):
+	case (p.node.hasLost(mac) || mayBeUnmetNode) && bytes.Compare(mac[:], st.mac[:]) < 0 && !p.node.addresses.Has(addr):
 		// Both may lack a majority. Then the lower MAC wins.
 		return p.yield(addr, mac, sender, now), answered
 	case st.standIn || sender != outsider:
@@ -90,9 +103,10 @@ func (p *port) yield(addr netip.Addr, mac MAC, sender origin, now time.Time) (be
 	} else if c == nil || now.Sub(c.began) < hurry {
 		wait = 2 * probeInterval // it may be handing over the address, or may not take it after all
 	}
-	p.queue.probe(subject{addr: addr}, now.Add(wait), probes, false)
+	begins = p.recordConflict(addr, mac, sender, now)
+	p.queue.probe(subject{addr: addr}, now.Add(wait), p.conflicts[addr].probesToEnd(p.node), false)
 	p.wakeSender()
-	return p.recordConflict(addr, mac, sender, now)
+	return begins
 }
 
 // recheckConflicts probes at once for addresses that were left to a host which has joined gossip since. It gives them up as soon as

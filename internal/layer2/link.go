@@ -67,15 +67,28 @@ func (w *linkWatch) heardOutside() time.Time {
 	return w.neighbors.heard
 }
 
-// heardWitness returns when the port last heard a witness of the probes for a new address.
+// heardWitness returns when the port last heard a witness of the probes for a new address. Where a gateway exists, only it
+// counts: an unknown host may be a node that this speaker has never met.
 func (w *linkWatch) heardWitness() time.Time {
-	if w.uplink.gateway.addr.IsValid() {
+	switch {
+	case w.uplink.exists():
+		return w.uplink.gateway.heard
+	case w.uplink.gateway.addr.IsValid():
 		return w.neighbors.heardOutsider
 	}
 	return w.neighbors.heard
 }
 
-// witnessesOfCheck returns the hosts to ask with a probe for a new address. The gateway is enough, unless all are needed.
+// heardForQuestion returns when the port last heard a witness of the probes for a Question. While another node reports the gateway,
+// nodes do not count: the owner may be beyond an uplink that has failed.
+func (w *linkWatch) heardForQuestion() time.Time {
+	if len(w.uplink.routed) > 0 {
+		return w.heardOutside()
+	}
+	return w.neighbors.heard
+}
+
+// witnessesOfCheck returns the hosts to ask with a probe. The gateway is enough, unless all are needed.
 func (w *linkWatch) witnessesOfCheck(all bool, now time.Time) []host {
 	witnesses := w.neighbors.prompt(now)
 	switch {

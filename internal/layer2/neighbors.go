@@ -184,6 +184,9 @@ func (n *neighbors) shouldSeek(now time.Time) bool {
 		return false
 	}
 	n.seekWait = min(max(askEvery, 2*n.seekWait), maxSeekWait)
+	if n.isSilent() { // the gateway may be the only host that answers when the port works again
+		n.seekWait = min(n.seekWait, settleInterval)
+	}
 	n.seekAt = now.Add(n.seekWait)
 	return true
 }

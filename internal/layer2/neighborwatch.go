@@ -46,6 +46,9 @@ func (p *port) setPeers(all []Interface) {
 			routed = append(routed, h)
 		}
 	}
+	if len(peers) > p.peers && p.uplink.gateway.isGone() {
+		p.checks.unwitnessed = true // the new node may have been taken for a client
+	}
 	p.peers = len(peers)
 	p.neighbors.expect(peers)
 	p.uplink.setRouted(routed)
@@ -151,7 +154,7 @@ func (p *port) recordHeard(m message, sender origin, now time.Time) {
 		p.probeAll(now)
 	case gatewayReturned || !couldAsk && p.neighbors.canAsk():
 		p.queue.remind(now) // these hosts may have missed announcements
-		p.checkAgain(now, fromOutside)
+		p.checkAgain(now, false)
 	}
 	if fromOutside && p.checks.unwitnessed {
 		p.checkAgain(now, true)

@@ -327,7 +327,7 @@ func (p *port) enqueue(addr netip.Addr, st state) {
 	case p.node.quiesced.Load():
 		return
 	case st.probing:
-		p.queue.probe(subject{addr: addr}, time.Now(), probes, false)
+		p.queue.probe(subject{addr: addr}, time.Now(), p.conflicts[addr].probesToEnd(p.node), false)
 	case st.standIn && p.node.hasLostAny(): // such a node may have taken the address while nobody answered
 		p.queue.probe(subject{addr: addr}, time.Now(), 1, true)
 	case st.standIn:
@@ -340,10 +340,10 @@ func (p *port) enqueue(addr netip.Addr, st state) {
 
 func (p *port) wakeSender() { idle.Notify(p.wake) }
 
-func (p *port) remind() {
+func (p *port) changeQueue(change func(*queue, time.Time)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.queue.remind(time.Now())
+	change(p.queue, time.Now())
 	p.wakeSender()
 }
 

@@ -65,6 +65,7 @@ type entry struct {
 	deadline  time.Time // when the time for answers to its probes ends
 	deferred  int       // how often that time was extended
 	reminders int       // how many are still to be sent
+	early     time.Time // see refreshAt
 	contested bool      // another host claims it
 	at        time.Time
 	class     int
@@ -115,6 +116,21 @@ func (q *queue) restartProbes(s subject, at time.Time) {
 	}
 }
 
+// restartAnnouncements is like add, but only for addresses that are announced already.
+func (q *queue) restartAnnouncements(addrs []netip.Addr, now time.Time) {
+	for _, addr := range addrs {
+		if e, ok := q.entries[subject{addr: addr}]; ok && e.n > 0 {
+			q.add(addr, now)
+		}
+	}
+}
+
+// hasJustProbed reports whether the first announcements after probes for an address are under way.
+func (q *queue) hasJustProbed(addr netip.Addr) bool {
+	e, ok := q.entries[subject{addr: addr}]
+	return ok && e.series > 0 && e.n <= len(repeats)
+}
+
 // put adds an entry and removes the subject's previous one.
 func (q *queue) put(e *entry) {
 	q.remove(e.subject)
@@ -150,10 +166,18 @@ func (q *queue) retake(addr netip.Addr, now time.Time) {
 	}
 }
 
-// hasten announces an address once more in the near future, unless its announcements are under way.
+// hasten announces an address once more in the near future.
 func (q *queue) hasten(addr netip.Addr, now time.Time) {
-	e, ok := q.entries[subject{addr: addr}]
-	if at := now.Add(q.jitter(settleInterval)); ok && e.class == refresh && at.Before(e.at) {
+	if e, ok := q.entries[subject{addr: addr}]; ok {
+		q.refreshAt(e, now.Add(q.jitter(settleInterval)))
+	}
+}
+
+// refreshAt moves the next refresh of an address forward. Announcements that are under way replace it if they last that long.
+func (q *queue) refreshAt(e *entry, at time.Time) {
+	if e.class != refresh {
+		e.early = at
+	} else if at.Before(e.at) {
 		q.move(e, refresh, at)
 	}
 }
@@ -163,13 +187,10 @@ func (q *queue) hasten(addr netip.Addr, now time.Time) {
 func (q *queue) remind(now time.Time) {
 	at := now.Add(q.jitter(settleInterval)) // by then, a member that has returned knows the owners
 	for _, e := range q.entries {
-		if e.class != refresh {
-			continue
+		if e.class == refresh {
+			e.reminders = 2
 		}
-		e.reminders = 2
-		if at.Before(e.at) {
-			q.move(e, refresh, at)
-		}
+		q.refreshAt(e, at)
 	}
 }
 
@@ -263,6 +284,8 @@ func (q *queue) advance(e *entry, now time.Time) step {
 		q.move(e, repeat, now.Add(defendInterval+q.jitter(defendInterval/5)))
 	case e.reminders > 0:
 		q.move(e, refresh, now.Add(q.interval))
+	case e.early.After(now):
+		q.move(e, refresh, e.early)
 	default:
 		q.move(e, refresh, now.Add(q.jitter(q.refresh)))
 	}

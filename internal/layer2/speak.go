@@ -79,7 +79,7 @@ func (p *port) probeAll(now time.Time) {
 func (p *port) probeAgain(addr netip.Addr, now time.Time) {
 	st, count := p.addrs[addr], 1
 	if st.probing || st.unchecked {
-		count = probes
+		count = p.conflicts[addr].probesToEnd(p.node)
 	}
 	st.probing = true
 	p.addrs[addr] = st
@@ -143,8 +143,8 @@ func (p *port) sendProbe(s subject, b []byte) {
 	p.mu.Lock()
 	if q, ok := p.inquiries[s.addr]; ok && s.inquiry {
 		takes, to = q.Take, q.To
-		q.recordProbe(p.neighbors.heard, now)
-		neighbors = p.neighbors.prompt(now)
+		q.recordProbe(p.heardForQuestion(), now)
+		neighbors = p.witnessesOfCheck(true, now)
 	} else if st, ok := p.addrs[s.addr]; ok {
 		// An owner that was paused or cut off leaves gossip time to say whether it still is the owner.
 		c := p.conflicts[s.addr]

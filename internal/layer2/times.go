@@ -24,6 +24,10 @@ const (
 	// addresses are new that the rate limit leaves no room for all probes in their time, there are fewer, at least one.
 	probes = 3
 
+	// holdProbes is the same for an address that a host outside the cluster has. The series is repeated for as long as that lasts,
+	// so a link that loses frames would sooner or later lose three answers in a row.
+	holdProbes = 2 * probes
+
 	// takeProbes is how many probes must be unanswered until a Question's address counts as free. Clients are waiting.
 	takeProbes = 2
 
