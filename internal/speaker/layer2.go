@@ -48,6 +48,7 @@ type Layer2 interface {
 	// Set replaces all addresses that are announced or answered for.
 	Set(map[netip.Addr]layer2.Scope)
 	Remind()
+	Repeat([]netip.Addr)
 	Quiesce()
 	Ready() error
 }
@@ -153,8 +154,8 @@ func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 		l.announcer.Set(l.owner.Announced())
 		changed.moved = true
 	}
-	if p.ClaimsBack {
-		l.announcer.Remind()
+	if len(p.Reclaimed) > 0 {
+		l.announcer.Repeat(p.Reclaimed)
 	}
 	if len(p.Claims) > 0 {
 		l.ring.Claim(p.Claims)

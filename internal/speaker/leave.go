@@ -65,7 +65,15 @@ func (l *Loop) awaitStandIn() {
 			cancel()
 		}
 	}()
-	<-ctx.Done()
+	for ctx.Err() == nil {
+		if len(l.announcer.Interfaces()) < len(l.published.links.given) {
+			l.announcer.Set(nil) // the addresses may move, and would be announced again when the interface returns
+		}
+		select {
+		case <-ctx.Done():
+		case <-l.announcer.Changed():
+		}
+	}
 }
 
 // reportShutdown makes other nodes take the addresses. The pods stop too, but the kernel may answer for a long time.

@@ -222,7 +222,8 @@ func (d *fakeDriver) KernelAddresses(ours func(netip.Addr) bool, _ func(layer2.I
 	}
 	return out
 }
-func (d *fakeDriver) Remind() { d.mu.Lock(); defer d.mu.Unlock(); d.reminded++ }
+func (d *fakeDriver) Repeat([]netip.Addr) {}
+func (d *fakeDriver) Remind()             { d.mu.Lock(); defer d.mu.Unlock(); d.reminded++ }
 func (d *fakeDriver) FilteredInterfaces(clients func(layer2.Interface) bool) (out []layer2.Filtered, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -708,7 +709,7 @@ func TestTheLoop(t *testing.T) {
 			t.Error("it still answers for a claimed address")
 		}
 	})
-	run("a speaker that looks for its peers accepts claims, and only replaces owners that are silent on the link", func(t *testing.T, w *world) {
+	run("a speaker that looks for its peers accepts claims, and takes what is free on the link", func(t *testing.T, w *world) {
 		w.serve("shop", anywhere("192.0.2.100"))
 		w.serve("mail", anywhere("192.0.2.101"))
 		w.ring.become(nil)
@@ -718,9 +719,7 @@ func TestTheLoop(t *testing.T) {
 		w.announces("one is claimed", "192.0.2.100")
 		w.ring.become(errors.New("looking"))
 		w.serve("new", anywhere("192.0.2.102"))
-		w.announces("and the peer is gone again", "192.0.2.100 192.0.2.101")
-		w.ring.become(nil)
-		w.announces("and it has looked", "192.0.2.100 192.0.2.101 192.0.2.102")
+		w.announces("and the peer is gone again", "192.0.2.100 192.0.2.101 192.0.2.102")
 	})
 	run("a node that stops alone does not wait", func(t *testing.T, w *world) {
 		w.ring.become(nil)

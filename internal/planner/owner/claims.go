@@ -13,6 +13,9 @@ import (
 type vacancy struct {
 	since time.Time
 	why   election.Reason
+
+	first      string    // the first heir
+	firstSince time.Time // the turns begin again when that changes
 }
 
 // opens returns when the first heir is to claim an address. It is not before the other nodes know the interfaces of this one, because they
@@ -55,7 +58,7 @@ func (p *Planner) resumes(a *address) bool {
 func (p *Planner) turn(a *address, now time.Time) (turn int, next time.Time) {
 	opens := p.opens(a)
 	first, others := p.patienceFor(a)
-	switch second := opens.Add(first); {
+	switch second := latest(opens, a.vacant.firstSince).Add(first); {
 	case now.Before(opens):
 		return -1, opens
 	case now.Before(second):
@@ -165,10 +168,10 @@ func (p *Planner) heir(a *address, now time.Time) string {
 	return append([]string{first}, order...)[turn%(len(order)+1)]
 }
 
-// mayAct reports whether this node takes its turn. While it looks for its peers again, it only replaces an owner that is gone,
-// because the link decides that.
-func (p *Planner) mayAct(why election.Reason) bool {
-	return p.joined || p.started && why == election.NotAlive
+// mayAct reports whether this node takes its turn. While it looks for its peers again, it replaces no owner that is
+// present. In all other cases, the link decides.
+func (p *Planner) mayAct(a *address) bool {
+	return p.joined || p.started && p.cluster.Fate(a.claim.Node) != cluster.Present
 }
 
 // mayClaim reports whether this node, whose turn it is, may claim an address now.

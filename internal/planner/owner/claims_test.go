@@ -37,7 +37,8 @@ func claimOf(node string, epoch uint64) []election.Claim {
 	return []election.Claim{{Addr: vipAddr, Node: node, Epoch: epoch, Checked: true}}
 }
 
-// A node that has not joined the ring, or looks for its peers again, does not know all claims. It keeps its addresses.
+// A node that has not joined the ring does not know all claims. One that looks for its peers again keeps its addresses, and asks
+// the link for new ones.
 func TestNodeClaimsNothingBeforeItHasJoined(t *testing.T) {
 	s, n1, _, _ := threeNodes(t)
 	s.members(n1) // alone, as it seems
@@ -57,7 +58,9 @@ func TestNodeClaimsNothingBeforeItHasJoined(t *testing.T) {
 	}
 	p.SetJoined(false)
 	p.SetService(key("blog"), anywhere("192.0.2.101"))
-	if plan := p.Plan(s.now); len(plan.Claims) != 0 || p.Decision(vipAddr).Owner != "n1" {
+	plan := p.Plan(s.now)
+	probesFirst := len(plan.Claims) == 1 && plan.Claims[0].Weak() && p.Decision(plan.Claims[0].Addr).Scope.Probe
+	if !probesFirst || p.Decision(vipAddr).Owner != "n1" {
 		t.Errorf("it looks around again and does %+v, and decides %+v", plan, p.Decision(vipAddr))
 	}
 }

@@ -121,6 +121,9 @@ func (p *Planner) updateVacancy(a *address, now time.Time) {
 	if a.vacant == nil || a.vacant.why != why {
 		a.vacant = &vacancy{since: now, why: why}
 	}
+	if first := p.spread.Heir(a.addr); first != a.vacant.first {
+		a.vacant.first, a.vacant.firstSince = first, now
+	}
 }
 
 // update makes the Decision on an address. If this node is the heir and may claim the address now, it also makes the claim.
@@ -197,10 +200,10 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 		heir, why = p.self, election.Requested
 	}
 	take := keeper == p.self && p.joined
-	if heir == p.self && p.mayAct(why) {
+	if heir == p.self && p.mayAct(a) {
 		take, hasTurn = p.mayClaim(a, why, now) || take, needsEvidence(why)
 	}
-	if successor == p.self && p.mayAct(election.NotAlive) && !take {
+	if successor == p.self && p.mayAct(a) && !take {
 		if take = fault != election.Fit && knowsItsLink; take {
 			why = fault
 		} else {
@@ -209,7 +212,9 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 	}
 	if take {
 		c.Taken, c.From = why, a.claim.Node
-		out.ClaimsBack = out.ClaimsBack || a.phase == owning
+		if a.phase == owning {
+			out.Reclaimed = append(out.Reclaimed, a.addr)
+		}
 		if a.vacant != nil {
 			c.Opened = p.opens(a)
 		}

@@ -146,8 +146,8 @@ type Plan struct {
 
 	Suspects map[network.Neighbor]network.Suspect // to be asked for a sign of life on the link
 
-	// ClaimsBack is true if this node keeps an address that another one has claimed, and so has announced.
-	ClaimsBack bool
+	// Reclaimed are the addresses that this node keeps although another one has claimed them, and so has announced them.
+	Reclaimed []netip.Addr
 
 	// Dead is true if a node that gossip has lost was found to be dead: it does not answer on the link.
 	Dead bool
