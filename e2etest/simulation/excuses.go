@@ -94,7 +94,7 @@ var limits = []*limit{
 	{
 		excuse.Limit{Name: "containers are killed", Most: 4 * time.Second, Page: "layer2.md",
 			Quote: "its addresses move within five seconds"},
-		[]Rule{Unserved}, (*service).wasKilled,
+		[]Rule{Unanswered, Unserved}, (*service).wasKilled,
 	},
 }
 

@@ -312,6 +312,7 @@ func (s *absences) end(a *absence) {
 
 // leaveUnattended monitors a node until its speaker reports interfaces again or the node no longer answers.
 func (s *absences) leaveUnattended(m record) {
+	s.ended[m.Node] = m.instance
 	a := s.begin(unattended, m, 0)
 	probe := s.probe(m.Node, m.Addr)
 	go func() {
@@ -390,7 +391,6 @@ func (s *absences) expire(a *absence, why string) {
 		return
 	}
 	if tooLong {
-		s.ended[node] = a.member.instance
 		s.leaveUnattended(a.member)
 	}
 	if m, alive := s.members[node]; alive && m.Health.Restarting {
@@ -456,13 +456,13 @@ func (s *absences) handleReport(b []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch a := s.of(m.Node); {
+	case a != nil && a.phase == away && a.member.instance == m.instance:
+		time.AfterFunc(left, a.cancel) // this member may have learned of the absence late, or missed a shutdown
 	case left == 0:
 		if s.wants(m.Node) && s.byNode[m.Node] == nil && len(s.members[m.Node].Health.Interfaces) == 0 {
 			s.leaveUnattended(m)
 			idle.Notify(s.changed)
 		}
-	case a != nil && a.member.instance == m.instance: // this member may have learned of the absence late
-		time.AfterFunc(left, a.cancel)
 	case !s.isNews(m, until):
 	case s.notReady != nil:
 		s.accept(m, until)
