@@ -69,7 +69,12 @@ func (p *player) compareCondition(ctx context.Context, state plan.State, s loadB
 	if err != nil {
 		return err
 	}
-	err = p.compare(s, claimOfCondition(svc), failed)
+	c := claimOfCondition(svc)
+	if isUnknown := !c.fine && !c.alarm; isUnknown && state.Running(plan.Speaker, p.Nodes) == 1 {
+		p.excuse(plan.LoneSpeaker, s.addrs[0], 0)
+		return nil
+	}
+	err = p.compare(s, c, failed)
 	if limits := state.OldConditions(p.Cluster); err != nil && len(limits) > 0 {
 		p.excuse(limits[0], s.addrs[0], 0)
 		return nil

@@ -185,6 +185,10 @@ var (
 		Name: "checks return to their own node", Page: "reachability.md",
 		Quote: "steering can give each node its own connections back. The result is then unknown",
 	}
+	LoneSpeaker = excuse.Limit{
+		Name: "only one speaker runs", Page: "reachability.md",
+		Quote: "If no node can check it, it is *announced*, which is no fault",
+	}
 	noWitness = excuse.Limit{
 		Name: "no speaker runs", Page: "reachability.md",
 		Quote: "If the only running speaker hangs, no other speaker can report that. The condition then keeps its last value",

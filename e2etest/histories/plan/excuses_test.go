@@ -8,7 +8,7 @@ import (
 )
 
 func TestManualStatesEachLimit(t *testing.T) {
-	limits := []excuse.Limit{Rehashed, NoRouter, ChecksReturn, noWitness, noController}
+	limits := []excuse.Limit{Rehashed, NoRouter, ChecksReturn, LoneSpeaker, noWitness, noController}
 	for _, e := range excuses {
 		limits = append(limits, e.limit)
 	}
