@@ -97,8 +97,9 @@ func (p *port) finishCheck(addr netip.Addr, now time.Time) state {
 	delete(p.checks.trials, addr)
 	isAlone := !p.neighbors.canAsk() // the link may have only clients
 	hasGateway := p.uplink.gateway.addr.IsValid()
-	witnessed, isVouched := p.heardWitness(), t.vouched && !p.linkState().Failed()
-	if t.reachedLink(witnessed) || isVouched && !witnessed.Before(t.began) || isAlone && !hasGateway {
+	isVouched := t.vouched && !p.linkState().Failed()
+	hasLostGateway := p.uplink.exists() && p.linkState() != network.LinkRouted
+	if t.reachedLink(p.heardWitness()) || isVouched && !hasLostGateway || isAlone && !hasGateway {
 		st.probing, st.unchecked = false, isAlone && !t.vouched
 		p.checks.free = append(p.checks.free, addr)
 		return st

@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"heraldlb.io/herald/e2etest/wait"
+	"heraldlb.io/herald/internal/network"
 )
 
 // Clusters without the internet often have a default route to a router that does not exist.
@@ -62,4 +63,14 @@ func TestAddressIsCheckedOnALinkWithASlowGateway(t *testing.T) {
 	if sent > 6*probes {
 		t.Errorf("that took %d probes", sent)
 	}
+
+	routed := a.Interfaces()[0]
+	routed.MAC, routed.IPv4, routed.Link = MAC{2, 0, 0, 0, 0, 99}, netip.MustParseAddr("192.0.2.99"), network.LinkRouted
+	a.SetPeers(append(slices.Clone(a.peerLinks), routed))
+	orphan := netip.MustParseAddr("192.0.2.101")
+	a.Ask([]Question{{Addr: orphan, Scope: Scope{BySubnet: true}, Take: true}})
+	w.until("a packet after the address of a lost owner was found free", func(f []byte) bool {
+		playGateway(f)
+		return a.Answers()[orphan].Free
+	})
 }

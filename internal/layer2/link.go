@@ -79,13 +79,10 @@ func (w *linkWatch) heardWitness() time.Time {
 	return w.neighbors.heard
 }
 
-// heardForQuestion returns when the port last heard a witness of the probes for a Question. While another node reports the gateway,
-// nodes do not count: the owner may be beyond an uplink that has failed.
-func (w *linkWatch) heardForQuestion() time.Time {
-	if len(w.uplink.routed) > 0 {
-		return w.heardOutside()
-	}
-	return w.neighbors.heard
+// mayLackUplink reports whether other nodes hear the gateway, but this one has heard no host outside the cluster during a series
+// of probes. One answer is enough, because routers limit ARP.
+func (w *linkWatch) mayLackUplink(now time.Time) bool {
+	return len(w.uplink.routed) > 0 && now.Sub(w.heardOutside()) >= doubtProbes*probeInterval
 }
 
 // witnessesOfCheck returns the hosts to ask with a probe. The gateway is enough, unless all are needed.

@@ -114,7 +114,7 @@ func (p *port) handleUnanswered(addr netip.Addr, now time.Time) (changed bool) {
 	if !ok {
 		return false
 	}
-	if !q.reachedLink(p.heardForQuestion()) {
+	if !q.reachedLink(p.neighbors.heard) || p.mayLackUplink(now) {
 		if now.Sub(q.began) < settleInterval {
 			p.queue.probe(subject{addr, true}, now, 1, true)
 		} else {

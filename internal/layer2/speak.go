@@ -143,7 +143,7 @@ func (p *port) sendProbe(s subject, b []byte) {
 	p.mu.Lock()
 	if q, ok := p.inquiries[s.addr]; ok && s.inquiry {
 		takes, to = q.Take, q.To
-		q.recordProbe(p.heardForQuestion(), now)
+		q.recordProbe(p.neighbors.heard, now)
 		neighbors = p.witnessesOfCheck(true, now)
 	} else if st, ok := p.addrs[s.addr]; ok {
 		// An owner that was paused or cut off leaves gossip time to say whether it still is the owner.
@@ -222,13 +222,15 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 	}
 	addr := m.claimed
 	if st, ok := p.addrs[m.requested]; ok {
+		c := p.conflicts[m.requested]
+		defendsLikeANode := c != nil && c.mac == m.from // other hosts do not probe for an address that they have
 		switch {
-		case m.probe && sender == peer && p.node.minority.Load():
+		case m.probe && (sender == peer || defendsLikeANode) && p.node.minority.Load():
 			// The peer takes the address over. It sees a majority: otherwise, it would send an ordinary request.
 			addr, begins = m.requested, p.yield(m.requested, m.from, sender, now)
 		case !st.probing:
 			mac, answer = st.mac, true
-			if c := p.conflicts[m.requested]; c != nil && c.isGivenUpBy(m) {
+			if c != nil && c.isGivenUpBy(m) {
 				over = p.endConflict(m.requested)
 			}
 		case m.probe && sender == outsider:
