@@ -123,7 +123,7 @@ func (s *service) check(rule Rule, violated bool) {
 // isMissed reports whether a node that gets the clients has an outdated Service, or each node that could take the address does.
 func (s *service) isMissed() bool {
 	if s.needsStandIn() || slices.ContainsFunc(s.named, func(n *node) bool { return !n.takesPart() }) {
-		return slices.ContainsFunc(s.w.nodes, s.isOutdatedOn)
+		return slices.ContainsFunc(s.w.nodes, (*node).isOutdated)
 	}
 	involved := slices.Concat(s.named, s.cached(), []*node{s.owner})
 	for n, named := range s.apart {
@@ -138,13 +138,15 @@ func (s *service) isMissedBy(n *node) bool {
 	return n != nil && n.speaks() && n.lan.reachesCore() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.services[s], s.inAPI())
 }
 
-// isOutdatedOn reports whether a speaker has missed a change of the Service or of a Node.
-func (s *service) isOutdatedOn(n *node) bool {
-	return s.isMissedBy(n) || n.speaks() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.nodes, s.w.nodesInAPI())
+// isOutdated reports whether a speaker has missed a change of a Node or of any Service. Both decide which node is next.
+func (n *node) isOutdated() bool {
+	misses := func(s *service) bool { return s.isMissedBy(n) }
+	missesNode := n.speaks() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.nodes, n.w.nodesInAPI())
+	return missesNode || slices.ContainsFunc(n.w.services, misses)
 }
 
 func (s *service) hasOutdatedHeir() bool {
-	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && s.isOutdatedOn(n) })
+	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && n.isOutdated() })
 }
 
 // isHandedOver reports whether the address has a cause to move, or has just had one to leave a node that still answers.

@@ -457,7 +457,7 @@ func (s *absences) handleReport(b []byte) error {
 	defer s.mu.Unlock()
 	switch a := s.of(m.Node); {
 	case a != nil && a.phase == away && a.member.instance == m.instance:
-		time.AfterFunc(left, a.cancel) // this member may have learned of the absence late, or missed a shutdown
+		time.AfterFunc(time.Until(until), a.cancel) // this member may have learned of the absence late, or missed a shutdown
 	case left == 0:
 		if s.wants(m.Node) && s.byNode[m.Node] == nil && len(s.members[m.Node].Health.Interfaces) == 0 {
 			s.leaveUnattended(m)

@@ -25,8 +25,8 @@ func (l *Loop) leave() {
 			own++
 		}
 	}
-	hasPeers := len(l.ring.Members()) > 1
-	busy := len(l.owner.Announced()) > 0 && hasPeers
+	hasPeers := func() bool { return len(l.ring.Members()) > 1 }
+	busy := len(l.owner.Announced()) > 0 && hasPeers()
 	l.reportStatus()
 	l.readCluster() // the Node may just have been cordoned
 	if l.state.Nodes[l.node].Restarts() {
@@ -38,7 +38,7 @@ func (l *Loop) leave() {
 			l.awaitStandIn()
 		}
 		l.leaveParts(bgp.Restart)
-		if hasPeers && l.ending() == steering.Shutdown {
+		if l.ending() == steering.Shutdown && hasPeers() { // one may have joined meanwhile
 			l.reportShutdown()
 		}
 		return

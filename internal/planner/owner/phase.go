@@ -83,14 +83,14 @@ func (p *Planner) readChecks(free []netip.Addr, conflicts []network.Conflict) {
 	}
 }
 
-// updateChecked makes this node's claim say whether it has found the address free.
+// updateChecked makes the claim say whether this node has found the address free.
 func (p *Planner) updateChecked(a *address, out *Plan) {
 	switch {
-	case a.claim.Node != p.self || !p.joined || a.claim.Last():
-	case a.phase == owning && !a.claim.Checked:
+	case a.claim.Node != a.decision.Owner || !p.joined || a.claim.Last():
+	case a.phase.answers() && !a.claim.Checked:
 		a.claim.Checked = true
 		out.Claims = append(out.Claims, a.claim)
-	case a.phase == yielded && a.claim.Checked:
+	case a.phase == yielded && a.claim.Checked && a.claim.Node == p.self:
 		a.claim = p.nextClaim(a, p.self)
 		out.Claims = append(out.Claims, a.claim)
 	}

@@ -168,7 +168,7 @@ type Facts struct {
 	Silent    map[network.Neighbor]bool     // of the Suspects
 	Checked   []netip.Addr                  // addresses that were found free since the last Step
 	Conflicts []network.Conflict
-	Suspected []string // members that have stopped answering in gossip, or whose kernel has while they are away
+	Suspected []string // members of which gossip hears neither the speaker nor the kernel
 
 	// Stopped are the nodes that fail a Service while their speakers are away, with the addresses that they still serve; sorted.
 	Stopped map[string][]netip.Addr
