@@ -120,15 +120,17 @@ func (p *port) finishCheck(addr netip.Addr, now time.Time) state {
 }
 
 // checkAgain is called when the port hears a part of its link that it did not before. It probes for the addresses that were not
-// found free. A stand-in sends no announcements that a lost node there would notice, so it asks for its addresses too.
+// found free. A stand-in announces its addresses, because a lost node may have announced them there.
 func (p *port) checkAgain(now time.Time, vouched bool) {
 	p.checks.unwitnessed = p.checks.unwitnessed && !vouched
 	for addr, st := range p.addrs {
-		if st.unchecked && !p.node.quiesced.Load() {
+		switch {
+		case p.node.quiesced.Load():
+		case st.unchecked:
 			p.checks.trials[addr] = &trial{began: now, vouched: vouched}
 			p.probeAgain(addr, now)
-		} else if st.standIn && !st.probing && p.node.hasLostAny() {
-			p.enqueue(addr, st)
+		case st.standIn && !st.probing && p.node.hasLostAny():
+			p.queue.retake(addr, now)
 		}
 	}
 	p.wakeSender()
