@@ -19,9 +19,22 @@ type limit struct {
 // firstAnswer is the three seconds for which speakers wait for each other, and one more for a claim and its probes.
 const firstAnswer = 4 * time.Second
 
-// lateUplink excuses one announcement, so observe applies it.
-var lateUplink = &limit{Limit: excuse.Limit{Name: "an uplink returns after the last probe", Most: 100 * time.Millisecond, Page: "ownership.md",
-	Quote: "If an uplink returns within 0.1 s after the last ARP probe"}}
+// lastProbe is how long a node waits for an answer to its last ARP probe.
+const lastProbe = 100 * time.Millisecond
+
+// lateUplink also excuses one announcement of the stranger's address, see observe.
+var lateUplink = &limit{
+	excuse.Limit{Name: "an uplink returns after the last probe", Most: lastProbe, Page: "ownership.md",
+		Quote: "If an uplink returns within 0.1 s after the last ARP probe"},
+	[]Rule{Moved}, (*service).wasTakenAtReturn,
+}
+
+// wasTakenAtReturn reports whether the owner has just returned, and did not have the address while it was cut off.
+func (s *service) wasTakenAtReturn() bool {
+	return s.owner.hasProbedUnheard() && time.Since(s.apart[s.owner]) > aftermath
+}
+
+func (n *node) hasProbedUnheard() bool { return time.Since(n.offline) <= lastProbe+lookInterval }
 
 // limits are all excuses of the simulation. Do not add one for a fault of Herald: keep its script with the line "fails".
 var limits = []*limit{

@@ -94,7 +94,7 @@ func (w *world) observe(from *port, frame []byte) {
 	case answersJudge && !slices.Contains(s.named, named):
 		s.named = append(s.named, named)
 	case w.nodeWith(network.MAC(frame)) == nil && isHeard && s.name == w.script.Stranger:
-		if isAnnouncement && time.Since(from.node.offline) <= lateUplink.Most+lookInterval {
+		if isAnnouncement && from.node.hasProbedUnheard() {
 			w.tally.Add(lateUplink.Limit, lateUplink.Most)
 		} else {
 			s.breaks(Foreign)
