@@ -120,17 +120,13 @@ func (p *port) finishCheck(addr netip.Addr, now time.Time) state {
 }
 
 // checkAgain is called when the port hears a part of its link that it did not before. It probes for the addresses that were not
-// found free. A stand-in announces its addresses, because a lost node may have announced them there.
+// found free.
 func (p *port) checkAgain(now time.Time, vouched bool) {
 	p.checks.unwitnessed = p.checks.unwitnessed && !vouched
 	for addr, st := range p.addrs {
-		switch {
-		case p.node.quiesced.Load():
-		case st.unchecked:
+		if st.unchecked && !p.node.quiesced.Load() {
 			p.checks.trials[addr] = &trial{began: now, vouched: vouched}
 			p.probeAgain(addr, now)
-		case st.standIn && !st.probing && p.node.hasLostAny():
-			p.queue.retake(addr, now)
 		}
 	}
 	p.wakeSender()

@@ -331,7 +331,7 @@ func (p *port) enqueue(addr netip.Addr, st state) {
 	case st.standIn && p.node.hasLostAny(): // such a node may have taken the address while nobody answered
 		p.queue.probe(subject{addr: addr}, time.Now(), 1, true)
 	case st.standIn:
-		p.queue.remove(subject{addr: addr})
+		p.queue.keep(addr, time.Now())
 	default:
 		p.queue.add(addr, time.Now())
 	}

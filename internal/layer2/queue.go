@@ -61,7 +61,7 @@ type entry struct {
 	subject
 	series    int       // number of probes with which it began
 	n         int       // number of announcements so far; if negative, the remaining probes
-	quiet     bool      // it is only probed for, not announced
+	quiet     bool      // no announcements follow its probes
 	deadline  time.Time // when the time for answers to its probes ends
 	deferred  int       // how often that time was extended
 	reminders int       // how many are still to be sent
@@ -103,8 +103,13 @@ func (q *queue) add(addr netip.Addr, now time.Time) {
 	q.put(&entry{subject: subject{addr: addr}, at: now, class: takeover})
 }
 
+// keep adds an address whose place the neighbors know already. It is announced only as a refresh.
+func (q *queue) keep(addr netip.Addr, now time.Time) {
+	q.put(&entry{subject: subject{addr: addr}, at: now.Add(q.jitter(q.refresh)), class: refresh, n: len(repeats) + 1})
+}
+
 // probe starts a number of probes for a subject at the time at. If no host answers, next returns a step that says so.
-// The announcements of the address follow, unless quiet is set.
+// The first announcements of the address follow, unless quiet is set.
 func (q *queue) probe(s subject, at time.Time, count int, quiet bool) {
 	q.put(&entry{subject: s, at: at, class: probing, series: count, n: -count, quiet: quiet})
 }
@@ -249,9 +254,12 @@ func (q *queue) unclaimed(now time.Time) (s step, over bool) {
 			q.move(e, reprobe, e.deadline)
 			continue
 		}
-		if e.quiet {
+		switch {
+		case e.inquiry:
 			q.remove(e.subject)
-		} else {
+		case e.quiet:
+			q.keep(e.addr, now)
+		default:
 			e.n = 0
 			q.move(e, arrival, now)
 		}
