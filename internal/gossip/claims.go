@@ -80,6 +80,16 @@ func (t *registers) merge(c Claim) verdict {
 	return claimTaken
 }
 
+// claimant returns the node that claims an address, or "".
+func (t *registers) claimant(addr netip.Addr) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e, ok := t.entries[addr]; ok && e.forgotten.IsZero() {
+		return e.Node
+	}
+	return ""
+}
+
 // claim stores a claim of this node. If the address was forgotten, the epoch is raised above the forgotten one, because
 // others may otherwise reject the claim. takeChanged returns such claims, and the winners over claims that lose.
 func (t *registers) claim(c Claim) verdict {

@@ -26,7 +26,7 @@ func (d delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
 func (d delegate) LocalState(bool) []byte { return d.r.fullState() }
 func (d delegate) MergeRemoteState(b []byte, joins bool) {
-	d.r.handleMessage(b)
+	d.r.handleFullState(b)
 	if joins { // for example, this member is considered dead and objects. The regular exchanges of an idle ring have no news
 		idle.Notify(d.r.membership.broadcasts)
 	}

@@ -89,6 +89,31 @@ func TestMissedClaimsArriveSoon(t *testing.T) {
 	})
 }
 
+func TestMissedClaimIsPassedOnToTheFormerOwner(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		missed Claim
+		want   string // the member to contact
+	}{
+		{"the address has moved", claimOf(vip, "n3", 5), "n2"},
+		{"the owner has claimed it again", claimOf(vip, "n2", 5), ""},
+		{"the claim is outdated", claimOf(vip, "n3", 2), ""},
+		{"the address is new", claimOf(vip.Next(), "n3", 3), ""},
+	} {
+		r := ringWith(message(claims(claimOf(vip, "n2", 3))))
+		r.membership.NotifyJoin(&memberlist.Node{Name: "n2", Addr: []byte{192, 0, 2, 12}, Port: 7947})
+		r.handleFullState(message(claims(tc.missed)))
+		var got memberlist.Address
+		select {
+		case got = <-r.membership.differs:
+		default:
+		}
+		if got.Name != tc.want {
+			t.Errorf("%s: it exchanges states with %q, want %q", tc.name, got.Name, tc.want)
+		}
+	}
+}
+
 func TestClaimsAreMergedAfterAPartition(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNetwork(t)

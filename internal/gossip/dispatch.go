@@ -64,9 +64,9 @@ func (r *Ring) sendClaims(ml *memberlist.Memberlist, peers []memberlist.Address)
 	if first == nil {
 		return
 	}
-	all := slices.Concat(peers, r.absences.addresses())
-	send(ml, all, first)
-	time.AfterFunc(idle.Tick, func() { send(ml, all, first) })
+	sendFirst := func() { send(ml, slices.Concat(r.others(), r.absences.addresses()), first) }
+	sendFirst()
+	time.AfterFunc(idle.Tick, sendFirst)
 	for b := r.claims.next(directSize); b != nil; b = r.claims.next(directSize) {
 		send(ml, peers[:min(len(peers), burstPeers)], b)
 	}
@@ -108,17 +108,32 @@ func (r *Ring) claimsChanged() {
 	idle.Notify(r.changed)
 }
 
-// handleMessage processes a message of another member, from a packet or an exchange of full states.
-func (r *Ring) handleMessage(b []byte) {
+// handleFullState processes the state of another member. If it has a claim that this member has missed, the former owner may
+// have missed it too, and would go on answering. So this member passes the state on to it.
+func (r *Ring) handleFullState(b []byte) {
+	formerOwners := r.handleMessage(b)
+	for _, peer := range r.others() {
+		if formerOwners[peer.Name] {
+			r.membership.requestExchange(peer)
+		}
+	}
+}
+
+// handleMessage processes a message of another member, from a packet or an exchange of full states. It returns the nodes that
+// have lost an address by its claims.
+func (r *Ring) handleMessage(b []byte) (formerOwners map[string]bool) {
 	all, err := sections(b)
 	news := false
+	formerOwners = map[string]bool{}
 	for _, s := range all {
 		switch s.kind {
 		case sectionClaims:
 			err = errors.Join(err, readClaims(s.b, func(c Claim) {
+				before := r.claims.claimant(c.Addr)
 				switch v := r.claims.merge(c); v {
 				case claimTaken:
 					news = true
+					formerOwners[before] = formerOwners[before] || before != c.Node
 				case claimInvalid, claimExcess:
 					r.metrics.rejected.WithLabelValues(string(v)).Inc()
 				}
@@ -144,6 +159,7 @@ func (r *Ring) handleMessage(b []byte) {
 	if news {
 		r.claimsChanged()
 	}
+	return formerOwners
 }
 
 func (r *Ring) fullState() []byte {
