@@ -223,6 +223,9 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 		a.vacant, heir = nil, ""
 	}
 	c.New = p.decide(a, f, heir)
+	if c.New.Scope.IsStandIn() && successor == "" {
+		p.watchAsStandIn(a, &c.New)
+	}
 	if !p.joined && !p.started && c.New.Owner == p.self && c.Old.Owner != p.self {
 		c.New = c.Old // until it has joined
 	}

@@ -33,7 +33,7 @@ type Planner struct {
 	answers      map[netip.Addr]network.Answer
 	newQuestions bool // the questions changed since the last Plan
 
-	doubting  map[*address]struct{}                // that this node claims if their owner is silent on the link
+	doubting  map[*address]struct{}                // whose owner this node asks for a sign of life on the link
 	stopped   map[string][]netip.Addr              // see Facts
 	unheard   []string                             // see Facts.Suspected
 	suspected []string                             // those of them whose speakers ran until then
@@ -168,7 +168,7 @@ type Facts struct {
 	Silent    map[network.Neighbor]bool     // of the Suspects
 	Checked   []netip.Addr                  // addresses that were found free since the last Step
 	Conflicts []network.Conflict
-	Suspected []string // members of which gossip hears neither the speaker nor the kernel
+	Suspected []string // members of which gossip hears neither the speaker nor the kernel; sorted
 
 	// Stopped are the nodes that fail a Service while their speakers are away, with the addresses that they still serve; sorted.
 	Stopped map[string][]netip.Addr

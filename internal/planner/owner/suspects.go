@@ -20,7 +20,7 @@ import (
 func (p *Planner) readSuspected(nodes []string) {
 	p.unheard = nodes
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return !p.cluster.Members[name].Offers() })
-	if slices.Sort(nodes); !slices.Equal(nodes, p.suspected) {
+	if !slices.Equal(nodes, p.suspected) {
 		p.suspected, p.forecast = nodes, nil
 	}
 }
