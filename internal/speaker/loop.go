@@ -128,13 +128,13 @@ func (l *Loop) read() *changes {
 		l.setReady(fmt.Errorf("announce: not announcing until the gossip cluster is joined: %w", notReady))
 	}
 	c.joined, c.proven = l.started, l.proven(c.now)
-	if c.joined {
-		l.owner.SetJoined(notReady == nil && !l.draining)
-		if l.ringUnread {
-			l.readMembers(c)
-		}
+	if c.joined && l.ringUnread {
+		l.readMembers(c)
 	}
 	changed := l.updateState(c.now)
+	if c.joined { // the search for absent peers can take seconds. A steady majority has the claims, and need not wait for it
+		l.owner.SetJoined((notReady == nil || l.state.Steady) && !l.draining)
+	}
 	c.addresses, c.onNodes = changed.Addresses, changed.OnNodes
 	return c
 }
