@@ -90,5 +90,17 @@ func (s *State) IsLeftBehind(g *Absentee, now time.Time) (is bool, certain time.
 	return s.SeesMajority() && !now.Before(certain), certain
 }
 
+// MissesUnmetNode reports whether a node is missing whose MACs may be unknown. This speaker has never met it, or only with
+// fewer interfaces than it has itself.
+func (s *State) MissesUnmetNode() bool {
+	for name, n := range s.Nodes {
+		_, there := s.Members[name]
+		if !there && !n.Speakerless && len(s.LastKnown(name).Health.Interfaces) < len(s.Links) {
+			return true
+		}
+	}
+	return false
+}
+
 // HasLostMajority reports whether this node has lost so many others that it sees no more than half of the cluster.
 func (s *State) HasLostMajority() bool { return s.sight != viewMajority && len(s.Gone) > 0 }

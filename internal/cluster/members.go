@@ -160,6 +160,11 @@ const (
 // SeesMajority reports whether this node sees more than half of the cluster.
 func (s *State) SeesMajority() bool { return s.view == viewMajority }
 
+// SeesMajorityWithout reports whether that stays so if some members are lost.
+func (s *State) SeesMajorityWithout(nodes []string) bool {
+	return s.SeesMajority() && (len(nodes) == 0 || s.countMembers(nodes) == viewMajority)
+}
+
 // OnGreaterSide reports whether this node is on the greater side if the cluster is partitioned. Of two halves, one is.
 func (s *State) OnGreaterSide() bool { return s.view != viewMinority }
 

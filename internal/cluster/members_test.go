@@ -35,3 +35,32 @@ func TestLinksAreTheInterfacesOnWhichPacketsCanArrive(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingNodeIsUnmetUnlessItsInterfacesAreKnown(t *testing.T) {
+	member := func(node string, interfaces ...string) network.Member {
+		m := network.Member{Node: node}
+		for _, name := range interfaces {
+			m.Health.Interfaces = append(m.Health.Interfaces, network.Interface{Name: name, ARP: true})
+		}
+		return m
+	}
+	const lan, mgmt = "eth0", "eth1"
+	s, self := New("n1"), member("n1", lan, mgmt)
+	s.Read(News{Nodes: map[string]Node{"n1": {}, "n2": {}, "n3": {Speakerless: true}}})
+	for _, step := range []struct {
+		story  string
+		others []network.Member
+		want   bool
+	}{
+		{"n1 starts alone", nil, true},
+		{"n2 joins without its cable to the clients", []network.Member{member("n2", mgmt)}, false},
+		{"n2 is lost, and may have that cable back", nil, true},
+		{"n2 returns with it", []network.Member{member("n2", lan, mgmt)}, false},
+		{"n2 is lost again", nil, false},
+	} {
+		s.SetMembers(append(step.others, self))
+		if got := s.MissesUnmetNode(); got != step.want {
+			t.Errorf("%s: got %t, want %t", step.story, got, step.want)
+		}
+	}
+}

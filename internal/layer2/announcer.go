@@ -82,8 +82,8 @@ func New(c Config, logger log.Logger, reg prometheus.Registerer) *Announcer {
 // An address that is new, or new on an interface, is announced and answered for at once. If its scope requests a probe,
 // the probe comes first. An address whose scope has not changed is left alone.
 //
-// If the scope makes this node a stand-in, requests are answered with the absent node's MAC. It announces that MAC only
-// after probes, and against a node that gossip has lost.
+// If the scope makes this node a stand-in, requests are answered with the absent node's MAC. The neighbors know that MAC
+// already, so the first announcements are left out. All later ones are sent as for an address of this node.
 //
 // After Set has returned, requests for other addresses are not answered, and nothing more is sent about them.
 func (a *Announcer) Set(announced map[netip.Addr]Scope) {
@@ -204,6 +204,10 @@ func (a *Announcer) updateRoster() {
 // SetMinority sets whether this node sees only a minority of the cluster. It then gives up an address when a peer
 // probes for it. Its own probes have a form that other nodes do not mistake for such a request.
 func (a *Announcer) SetMinority(minority bool) { a.node.minority.Store(minority) }
+
+// SetUnmet sets whether gossip lacks a node that this speaker has never met. A host with an unknown MAC may then be that node.
+// It is no witness, and a minority gives way to it as to a peer.
+func (a *Announcer) SetUnmet(unmet bool) { a.node.unmet.Store(unmet) }
 
 // Conflicts returns the addresses of this node that other hosts currently claim, sorted by address and interface.
 // Changed is signaled when the result may be different.

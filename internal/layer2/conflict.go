@@ -49,7 +49,7 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 		q.queueProbes(p.queue, now.Add(q.probeDelay(now)))
 	}
 	// Two nodes that have never met can find an address free at the same time.
-	mayBeUnmetNode := sender == outsider && p.node.minority.Load() && p.queue.hasJustProbed(addr)
+	mayBeUnmetNode := p.node.mayBeUnmet(sender) && p.node.minority.Load() && p.queue.hasJustProbed(addr)
 	st, ok := p.addrs[addr]
 	switch {
 	case !ok || mac == st.mac:
@@ -98,7 +98,7 @@ func (p *port) yield(addr netip.Addr, mac MAC, sender origin, now time.Time) (be
 		return nil
 	}
 	wait := settleInterval
-	if c := p.conflicts[addr]; sender == outsider && !p.node.minority.Load() { // else it may be a node that this speaker has never met
+	if c := p.conflicts[addr]; sender == outsider && !p.node.mayBeUnmet(sender) {
 		wait = tenth(holdInterval)
 	} else if c == nil || now.Sub(c.began) < hurry {
 		wait = 2 * probeInterval // it may be handing over the address, or may not take it after all

@@ -327,6 +327,29 @@ func TestMajorityTakesAnAddressBackFromALostPeer(t *testing.T) {
 	}
 }
 
+// A host that boots probes for the address that it has used before.
+func TestMinorityYieldsToAnUnknownRivalOnlyIfItMayBeANode(t *testing.T) {
+	const vip, fence = "192.0.2.100", "192.0.2.200"
+	n, a := startOnLink(t)
+	w := n.tap("lan0")
+	a.SetPeers(nil)
+	a.SetMinority(true)
+	a.Set(onSubnet(vip, fence))
+	answersAfterProbe := func() int {
+		w.claim(vip, strange)
+		w.send(probe(nil, hw(strange), netip.MustParseAddr(vip)))
+		w.askARP("192.0.2.2", vip, ethernet.Broadcast)
+		return w.answersBefore(fence, vip)
+	}
+	if got := answersAfterProbe(); got != 1 {
+		t.Errorf("it knows all nodes, and answered %d times, want 1", got)
+	}
+	a.SetUnmet(true)
+	if got := answersAfterProbe(); got != 0 {
+		t.Errorf("it has never met one node, and answered %d times, want 0", got)
+	}
+}
+
 func TestFormerPeersCountAsPeersForAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := New(Config{}, log.NewNopLogger(), prometheus.NewRegistry())

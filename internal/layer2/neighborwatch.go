@@ -141,7 +141,7 @@ func (p *port) recordHeard(m message, sender origin, now time.Time) {
 	}
 	fromGateway := m.claimed.IsValid() && m.claimed == p.uplink.gateway.addr
 	_, fromClient := p.addrs[m.requested]
-	mayBeNode := p.node.minority.Load() && p.uplink.gateway.addr.IsValid() && !fromClient // this speaker may never have met it
+	mayBeNode := p.node.mayBeUnmet(sender) && p.uplink.gateway.addr.IsValid() && !fromClient
 	fromOutside := fromGateway || sender == outsider && !mayBeNode
 	if fromOutside {
 		p.neighbors.heardOutsider = now

@@ -11,6 +11,7 @@ import (
 // node is what ports know about their node and its cluster. Its methods may be called with any lock held.
 type node struct {
 	minority  atomic.Bool // this node sees only a minority of the cluster
+	unmet     atomic.Bool // see SetUnmet
 	quiesced  atomic.Bool // it sends no more announcements and probes
 	roster    atomic.Pointer[roster]
 	addresses *netmon.Addresses
@@ -49,6 +50,9 @@ func (n *node) originOf(mac MAC) origin {
 	}
 	return outsider
 }
+
+// mayBeUnmet reports whether a host that seems to be outside the cluster may be a node.
+func (n *node) mayBeUnmet(sender origin) bool { return sender == outsider && n.unmet.Load() }
 
 // inRing reports whether a MAC belongs to a current peer.
 func (n *node) inRing(mac MAC) bool {

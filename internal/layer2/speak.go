@@ -223,7 +223,7 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 	addr := m.claimed
 	if st, ok := p.addrs[m.requested]; ok {
 		c := p.conflicts[m.requested]
-		defendsLikeANode := c != nil && c.mac == m.from // other hosts do not probe for an address that they have
+		defendsLikeANode := c != nil && c.mac == m.from && p.node.mayBeUnmet(sender)
 		switch {
 		case m.probe && (sender == peer || defendsLikeANode) && p.node.minority.Load():
 			// The peer takes the address over. It sees a majority: otherwise, it would send an ordinary request.

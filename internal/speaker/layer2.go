@@ -44,6 +44,8 @@ type Layer2 interface {
 	TakeChecked() []netip.Addr
 	// SetMinority sets whether this node sees no more than half of the cluster. Then it gives up addresses that other nodes claim on the link.
 	SetMinority(bool)
+	// SetUnmet sets whether a host with an unknown MAC may be a node.
+	SetUnmet(bool)
 
 	// Set replaces all addresses that are announced or answered for.
 	Set(map[netip.Addr]layer2.Scope)
@@ -107,15 +109,19 @@ func (l *layer2Part) update(c *changes) time.Time {
 	if c.ring {
 		l.announcer.SetPeers(interfacesOfOthers(c.members, l.node))
 	}
+	if c.ring || c.Nodes != nil {
+		l.announcer.SetUnmet(l.state.MissesUnmetNode())
+	}
+	suspected := l.ring.Suspected()
 	p := l.owner.Step(c.now, owner.Facts{
 		Answers: l.announcer.Answers(), Silent: l.announcer.Silent(), Checked: l.announcer.TakeChecked(), Conflicts: l.announcer.Conflicts(),
-		Suspected: l.ring.Suspected(), Stopped: l.published.stopped,
+		Suspected: suspected, Stopped: l.published.stopped,
 	})
 	c.steering = c.steering || p.Dead
 	for _, addr := range p.Decided {
 		c.announced[addr] = struct{}{}
 	}
-	l.announcer.SetMinority(!l.state.SeesMajority())
+	l.announcer.SetMinority(!l.state.SeesMajorityWithout(suspected))
 	l.apply(p, c)
 	l.recordConflicts(c)
 	return p.Wake
