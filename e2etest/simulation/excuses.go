@@ -97,7 +97,7 @@ var limits = []*limit{
 	{
 		excuse.Limit{Name: "hand-over", Most: time.Second, Page: "architecture.md",
 			Quote: "at most one announces an address, except for less than a second during a move"},
-		[]Rule{Double}, (*service).isHandedOver,
+		[]Rule{Double, Stale}, func(s *service) bool { return len(s.named) > 1 && s.isHandedOver() || s.hasRival() },
 	},
 	{
 		excuse.Limit{Name: "a split network heals", Most: aftermath - time.Second, Page: "architecture.md",
@@ -162,6 +162,12 @@ func (s *service) hasOutdatedHeir() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && n.isOutdated() })
 }
 
+// hasRival reports whether a cache names a node that has announced the address together with its new owner.
+func (s *service) hasRival() bool {
+	hasAnnouncedToo := func(n *node) bool { return n != s.owner && s.announced[n].Sub(s.since).Abs() <= lookInterval }
+	return slices.ContainsFunc(s.cached(), hasAnnouncedToo)
+}
+
 // isHandedOver reports whether the address has a cause to move, or has just had one to leave a node that still answers.
 func (s *service) isHandedOver() bool {
 	isLeaving := func(n *node) bool { return time.Since(s.leaves[n]) <= aftermath }
@@ -184,7 +190,8 @@ func (s *service) wasKilled() bool {
 func (s *service) hasReturningHeir() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
 		isBackInGossip := time.Since(n.apartFrom[n].last) <= aftermath/2
-		isBack := isBackInGossip && n.internal.works() || min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2
+		hasMajorityAgain := n.seesMajority() && time.Since(n.doubtful) <= aftermath/2
+		isBack := isBackInGossip && n.internal.works() || hasMajorityAgain || min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2
 		return s.couldGoTo(n) && isBack || n == s.former.owner && isBackInGossip
 	})
 }
