@@ -100,6 +100,7 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 			continue
 		}
 		a := p.address(c.Addr)
+		a.lapsed = a.lapsed && c.Node == a.claim.Node
 		a.claim = c
 		p.cluster.HearOf(c.Node)
 		delete(p.resumed, c.Addr)
