@@ -194,7 +194,7 @@ func (s *State) updateView(now time.Time) {
 		if s.sight = s.countMembers(nil); s.sight == viewMajority && before != viewMajority {
 			s.reunite(now)
 		}
-		if before == viewMinority {
+		if before == viewMinority && s.sight != viewMinority {
 			s.Rejoined = now
 		}
 		s.starting, s.RewrittenAt = false, ""

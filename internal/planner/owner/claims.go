@@ -27,7 +27,7 @@ func (p *Planner) opens(a *address) time.Time {
 	}
 	at := latest(v.since, p.cluster.Offered.At.Add(cluster.Settling))
 	if v.why != election.NotAlive { // what this node knows may be from before a partition
-		at = latest(at, p.cluster.LinkSettled(), p.cluster.Reunited.Add(cluster.NewsTime))
+		at = latest(at, p.cluster.LinkSettled(), latest(p.cluster.Reunited, p.cluster.Rejoined).Add(cluster.NewsTime))
 	}
 	switch v.why {
 	case election.ServicePathDown, election.Impaired:
