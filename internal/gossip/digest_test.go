@@ -3,6 +3,7 @@ package gossip
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-kit/log"
@@ -10,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/e2etest/virtual"
+	"heraldlb.io/herald/internal/idle"
 )
 
 func TestDifferentDigestsLeadToExchanges(t *testing.T) {
@@ -85,6 +87,24 @@ func TestMissedClaimsArriveSoon(t *testing.T) {
 		}
 		if took := time.Since(start); took > 3*time.Second {
 			t.Errorf("it took %v, usual are 0.3 s", took)
+		}
+	})
+}
+
+func TestLostClaimIsRepeatedBeforeTheDigestsShowIt(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		ms := n.three()
+		n.partition(ms[:1], ms[1:])
+		ms[0].Claim([]Claim{claimOf(vip, "n1", 7)})
+		synctest.Wait()
+		n.heal()
+		if got := held(ms[1].claims); got != "" {
+			t.Fatalf("the first packet was not lost: n2 has %q", got)
+		}
+		time.Sleep(idle.Tick + time.Millisecond)
+		if got, want := held(ms[1].claims), vip.String()+":n1@7 "; got != want {
+			t.Errorf("n2 has %q, want %q", got, want)
 		}
 	})
 }
