@@ -22,6 +22,13 @@ const firstAnswer = 4 * time.Second
 // lastProbe is how long a node waits for an answer to its last ARP probe.
 const lastProbe = 100 * time.Millisecond
 
+// failover keeps its second once it has begun, also if its cause ends meanwhile.
+var failover = &limit{
+	excuse.Limit{Name: "failover", Most: time.Second, Page: "architecture.md",
+		Quote: "An address is not unanswered for longer while a node that clients can reach could serve it"},
+	[]Rule{Unanswered, Unserved, Stale, Deleted}, (*service).isDisturbed,
+}
+
 // lateUplink also excuses one announcement of the stranger's address, see observe.
 var lateUplink = &limit{
 	excuse.Limit{Name: "an uplink returns after the last probe", Most: lastProbe, Page: "ownership.md",
@@ -53,11 +60,7 @@ var limits = []*limit{
 			Quote: "A new address can wait some seconds"},
 		[]Rule{Unanswered}, func(s *service) bool { return s.isNew },
 	},
-	{
-		excuse.Limit{Name: "failover", Most: time.Second, Page: "architecture.md",
-			Quote: "An address is not unanswered for longer while a node that clients can reach could serve it"},
-		[]Rule{Unanswered, Unserved, Stale, Deleted}, (*service).isDisturbed,
-	},
+	failover,
 	{
 		excuse.Limit{Name: "failover without a majority", Most: 500 * time.Millisecond, Page: "ownership.md",
 			Quote: "and the heir has no majority"},
@@ -125,7 +128,8 @@ func (s *service) check(rule Rule, violated bool) {
 		s.excused[rule] = used
 	}
 	for _, l := range limits {
-		if slices.Contains(l.rules, rule) && used[l] < l.Most && l.applies(s) {
+		hasBegun := l == failover && used[l] > 0
+		if slices.Contains(l.rules, rule) && used[l] < l.Most && (hasBegun || l.applies(s)) {
 			used[l] += lookInterval
 			return
 		}

@@ -73,7 +73,7 @@ func (s *service) mayLeave(n *node) bool {
 	return slices.ContainsFunc(s.w.nodes, isConnectedBetter) ||
 		n.has(script.PowerOff, script.Pause, script.Halt, script.Cordon, script.Drain) ||
 		n.seemsDrained() || n.abandoned || lacksStandIn || slices.ContainsFunc(s.w.nodes, missesItsKernel) ||
-		followsPods && !s.hasPodOn(n)
+		followsPods && !s.hasPodOn(n) || !slices.ContainsFunc(s.pods, pod.runs)
 }
 
 // mayGoTo reports whether a node has a claim to the address although the owner is fine.
