@@ -67,7 +67,7 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 	case (p.node.hasLost(mac) || mayBeUnmetNode) && bytes.Compare(mac[:], st.mac[:]) < 0 && !p.node.addresses.Has(addr):
 		// Both may lack a majority. Then the lower MAC wins.
 		return p.yield(addr, mac, sender, now), answered
-	case st.standIn || sender != outsider:
+	case sender != outsider:
 		// Another node's claim is no conflict: gossip settles it. If this node stays, the neighbors must hear it last.
 		p.queue.hasten(addr, now)
 		p.wakeSender()

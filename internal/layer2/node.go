@@ -67,10 +67,10 @@ func (n *node) inRing(mac MAC) bool {
 // hasLost reports whether a MAC belongs to a former peer.
 func (n *node) hasLost(mac MAC) bool { return n.originOf(mac) == peer && !n.inRing(mac) }
 
-// hasLostAny reports whether there is a former peer.
-func (n *node) hasLostAny() bool {
+// missesAny reports whether gossip lacks a node.
+func (n *node) missesAny() bool {
 	r := n.roster.Load()
-	return r != nil && len(r.peers) > len(r.there)
+	return r != nil && len(r.peers) > len(r.there) || n.unmet.Load()
 }
 
 // receive parses a frame. It ignores the answers of a peer that still stands in for one that this node has lost. They are no sign of

@@ -328,7 +328,7 @@ func (p *port) enqueue(addr netip.Addr, st state) {
 		return
 	case st.probing:
 		p.queue.probe(subject{addr: addr}, time.Now(), p.conflicts[addr].probesToEnd(p.node), false)
-	case st.standIn && p.node.hasLostAny(): // such a node may have taken the address while nobody answered
+	case st.standIn && p.node.missesAny(): // such a node may have taken the address while nobody answered
 		p.queue.probe(subject{addr: addr}, time.Now(), 1, true)
 	case st.standIn:
 		p.queue.keep(addr, time.Now())

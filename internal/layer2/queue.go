@@ -257,7 +257,7 @@ func (q *queue) unclaimed(now time.Time) (s step, over bool) {
 		switch {
 		case e.inquiry:
 			q.remove(e.subject)
-		case e.quiet:
+		case e.quiet && !e.contested:
 			q.keep(e.addr, now)
 		default:
 			e.n = 0
