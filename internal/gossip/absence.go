@@ -376,6 +376,13 @@ func (s *absences) doubtAll() {
 	}
 }
 
+// forgetMisses is called when a lost member returns. This member may have been cut off itself, so its probes prove nothing.
+func (s *absences) forgetMisses() {
+	for _, a := range s.byNode {
+		a.misses = min(a.misses, 1) // a doubt remains
+	}
+}
+
 // expire ends an absence without a return of the member, which loses its addresses. It has no effect if the absence has
 // already ended. s.mu must not be held.
 func (s *absences) expire(a *absence, why string) {

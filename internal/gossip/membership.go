@@ -254,6 +254,7 @@ func (s *membership) markAlive(p *liveness, now time.Time, secondhand bool) {
 				s.requestExchange(p.addr)
 			}
 		}
+		s.absences.forgetMisses()
 		s.update(*m)
 		s.count()
 	}
