@@ -61,7 +61,7 @@ type entry struct {
 	subject
 	series    int       // number of probes with which it began
 	n         int       // number of announcements so far; if negative, the remaining probes
-	quiet     bool      // no announcements follow its probes
+	quiet     bool      // no announcements follow its probes, unless another host answers them
 	deadline  time.Time // when the time for answers to its probes ends
 	deferred  int       // how often that time was extended
 	reminders int       // how many are still to be sent
@@ -158,7 +158,7 @@ func (q *queue) defend(addr netip.Addr, now time.Time) {
 	if !ok || e.contested {
 		return
 	}
-	e.contested = true
+	e.contested, e.quiet = true, false
 	if e.class == refresh {
 		q.move(e, repeat, now)
 	}
@@ -174,6 +174,7 @@ func (q *queue) retake(addr netip.Addr, now time.Time) {
 // hasten announces an address once more in the near future.
 func (q *queue) hasten(addr netip.Addr, now time.Time) {
 	if e, ok := q.entries[subject{addr: addr}]; ok {
+		e.quiet = false
 		q.refreshAt(e, now.Add(q.jitter(settleInterval)))
 	}
 }
@@ -257,7 +258,7 @@ func (q *queue) unclaimed(now time.Time) (s step, over bool) {
 		switch {
 		case e.inquiry:
 			q.remove(e.subject)
-		case e.quiet && !e.contested:
+		case e.quiet:
 			q.keep(e.addr, now)
 		default:
 			e.n = 0
