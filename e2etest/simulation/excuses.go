@@ -189,13 +189,14 @@ func (s *service) wasKilled() bool {
 	return s.owner != nil && s.owner.has(script.Halt) && len(s.owner.warned) < len(s.w.nodes)-1
 }
 
-// hasReturningHeir reports whether a node could take the address that clients could not reach a moment ago, or whose speaker
-// has just started, or has hung with it.
+// hasReturningHeir reports whether a node could take the address that lacked its link or the majority a moment ago, or whose
+// speaker has just started, or has hung with it.
 func (s *service) hasReturningHeir() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
 		isBackInGossip := time.Since(n.apartFrom[n].last) <= aftermath/2
 		hasMajorityAgain := n.seesMajority() && time.Since(n.doubtful) <= aftermath/2
-		isBack := isBackInGossip && n.internal.works() || hasMajorityAgain || min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2
+		isBackOnLink := min(time.Since(n.offline), time.Since(n.joined)) <= aftermath/2
+		isBack := isBackInGossip && n.internal.works() || hasMajorityAgain || isBackOnLink
 		return s.couldGoTo(n) && isBack || n == s.former.owner && isBackInGossip
 	})
 }

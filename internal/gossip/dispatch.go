@@ -113,7 +113,7 @@ func (r *Ring) claimsChanged() {
 func (r *Ring) handleFullState(b []byte) {
 	formerOwners := r.handleMessage(b)
 	for _, peer := range r.others() {
-		if formerOwners[peer.Name] {
+		if slices.Contains(formerOwners, peer.Name) {
 			r.membership.requestExchange(peer)
 		}
 	}
@@ -121,10 +121,9 @@ func (r *Ring) handleFullState(b []byte) {
 
 // handleMessage processes a message of another member, from a packet or an exchange of full states. It returns the nodes that
 // have lost an address by its claims.
-func (r *Ring) handleMessage(b []byte) (formerOwners map[string]bool) {
+func (r *Ring) handleMessage(b []byte) (formerOwners []string) {
 	all, err := sections(b)
 	news := false
-	formerOwners = map[string]bool{}
 	for _, s := range all {
 		switch s.kind {
 		case sectionClaims:
@@ -133,7 +132,9 @@ func (r *Ring) handleMessage(b []byte) (formerOwners map[string]bool) {
 				switch v := r.claims.merge(c); v {
 				case claimTaken:
 					news = true
-					formerOwners[before] = formerOwners[before] || before != c.Node
+					if before != "" && before != c.Node {
+						formerOwners = append(formerOwners, before)
+					}
 				case claimInvalid, claimExcess:
 					r.metrics.rejected.WithLabelValues(string(v)).Inc()
 				}

@@ -70,7 +70,8 @@ func (n *node) hasLost(mac MAC) bool { return n.originOf(mac) == peer && !n.inRi
 // missesAny reports whether gossip lacks a node.
 func (n *node) missesAny() bool {
 	r := n.roster.Load()
-	return r != nil && len(r.peers) > len(r.there) || n.unmet.Load()
+	hasLostAny := r != nil && len(r.peers) > len(r.there)
+	return hasLostAny || n.unmet.Load()
 }
 
 // receive parses a frame. It ignores the answers of a peer that still stands in for one that this node has lost. They are no sign of
