@@ -98,8 +98,11 @@ func (p *port) finishCheck(addr netip.Addr, now time.Time) state {
 	isAlone := !p.neighbors.canAsk() // the link may have only clients
 	hasGateway := p.uplink.gateway.addr.IsValid()
 	isVouched := t.vouched && !p.linkState().Failed()
-	hasLostGateway := p.uplink.exists() && p.linkState() != network.LinkRouted
-	if t.reachedLink(p.heardWitness()) || isVouched && !hasLostGateway || isAlone && !hasGateway {
+	isHeld := p.conflicts[addr].isWithOutsider(p.node)
+	// The uplink may have failed again just after the answer that began the trial.
+	needsAnotherAnswer := isHeld && p.uplink.gateway.heard.Sub(t.began) < probeInterval
+	mayHaveLostGateway := p.uplink.exists() && (p.linkState() != network.LinkRouted || needsAnotherAnswer)
+	if t.reachedLink(p.heardWitness()) || isVouched && !mayHaveLostGateway || isAlone && !hasGateway {
 		st.probing, st.unchecked = false, isAlone && !t.vouched
 		p.checks.free = append(p.checks.free, addr)
 		return st
@@ -107,7 +110,7 @@ func (p *port) finishCheck(addr netip.Addr, now time.Time) state {
 	p.checks.unwitnessed = p.checks.unwitnessed || !isVouched
 	hearsPeers := p.linkState() == network.LinkWorks && t.isWitnessed(p.neighbors.heard)
 	switch {
-	case p.conflicts[addr].isWithOutsider(p.node):
+	case isHeld:
 		p.queue.probe(subject{addr: addr}, now.Add(holdInterval), holdProbes, false)
 	case hasGateway && (isAlone || hearsPeers || isVouched): // the gateway may be off for all hosts
 		st.probing = false
