@@ -48,8 +48,8 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 		q.answer = Answer{MAC: mac}
 		q.queueProbes(p.queue, now.Add(q.probeDelay(now)))
 	}
-	// Two nodes that have never met can find an address free at the same time.
-	mayBeUnmetNode := p.node.mayBeUnmet(sender) && p.node.minority.Load() && p.queue.hasJustProbed(addr)
+	// Two nodes that have never met can both take an address.
+	mayBeUnmetNode := p.node.mayBeUnmet(sender) && p.node.minority.Load() && p.queue.hasJustArrived(addr)
 	st, ok := p.addrs[addr]
 	switch {
 	case !ok || mac == st.mac:

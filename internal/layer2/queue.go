@@ -130,10 +130,10 @@ func (q *queue) restartAnnouncements(addrs []netip.Addr, now time.Time) {
 	}
 }
 
-// hasJustProbed reports whether the first announcements after probes for an address are under way.
-func (q *queue) hasJustProbed(addr netip.Addr) bool {
+// hasJustArrived reports whether the first announcements of an address are under way.
+func (q *queue) hasJustArrived(addr netip.Addr) bool {
 	e, ok := q.entries[subject{addr: addr}]
-	return ok && e.series > 0 && e.n <= len(repeats)
+	return ok && e.n <= len(repeats)
 }
 
 // put adds an entry and removes the subject's previous one.
