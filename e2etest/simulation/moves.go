@@ -32,7 +32,8 @@ func (s *service) movesWithoutCause() bool {
 	}
 	from, to, last, since := s.owner, s.named[0], s.seen, s.seen.Add(-aftermath)
 	wasNew := s.isNew
-	isLeftOver := to == s.former.owner && s.leaves[to].After(since) && !from.speaks() // of a hand-over to a speaker that has stopped
+	hadItToo := to == s.former.owner && s.leaves[to].After(since) || s.apart[to].After(since)
+	isLeftOver := hadItToo && from != nil && !from.speaks() // of a hand-over or a split, because the owner's speaker has stopped
 	s.seen, s.isNew = time.Now(), false
 	if wasNew || from != to {
 		s.former, s.tenure = s.tenure, tenure{to, s.seen}
