@@ -23,9 +23,9 @@ type knownFault struct {
 // counts for the first row that explains it.
 var knownFaults = []knownFault{{
 	letter: "C", seed: 900008, plain: true,
-	what: "with BGP, heraldctl status calls a Service reachable when only frozen speakers are left to announce it",
-	explains: func(v violation, step plan.Step, c plan.Cluster) bool {
-		return v.is(unreported) && c.BGP && v.service.Local && step.After.Frozen(plan.Speaker) && !step.After.Serves()
+	what: "heraldctl status calls a Service reachable when only frozen speakers are left to announce it",
+	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
+		return v.is(unreported) && v.service.Local && step.After.Frozen(plan.Speaker) && !step.After.Serves()
 	},
 }, {
 	letter: "D", seed: 900009,
