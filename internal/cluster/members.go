@@ -157,20 +157,15 @@ const (
 	viewMajority
 )
 
-// SeesMajority reports whether this node sees more than half of the cluster.
-func (s *State) SeesMajority() bool { return s.view == viewMajority }
-
-// SeesMajorityWithout reports whether that stays so if some members are lost.
-func (s *State) SeesMajorityWithout(nodes []string) bool {
-	return s.SeesMajority() && (len(nodes) == 0 || s.countMembers(nodes) == viewMajority)
+// SeesMajority reports whether this node sees more than half of the cluster, also if some members are lost.
+func (s *State) SeesMajority(without ...string) bool {
+	return s.view == viewMajority && (len(without) == 0 || s.countMembers(without) == viewMajority)
 }
 
-// OnGreaterSide reports whether this node is on the greater side if the cluster is partitioned. Of two halves, one is.
-func (s *State) OnGreaterSide() bool { return s.view != viewMinority }
-
-// OnGreaterSideWithout reports whether that stays so if some members are lost.
-func (s *State) OnGreaterSideWithout(nodes []string) bool {
-	return s.OnGreaterSide() && (len(nodes) == 0 || s.countMembers(nodes) != viewMinority)
+// OnGreaterSide reports whether this node is on the greater side of a partition, also if some members are lost. Of two halves,
+// one is.
+func (s *State) OnGreaterSide(without ...string) bool {
+	return s.view != viewMinority && (len(without) == 0 || s.countMembers(without) != viewMinority)
 }
 
 // SpeaksFor reports whether this node is to report what happened to a node: to itself, or to one that the ring has lost.

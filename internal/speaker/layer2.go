@@ -121,7 +121,7 @@ func (l *layer2Part) update(c *changes) time.Time {
 	for _, addr := range p.Decided {
 		c.announced[addr] = struct{}{}
 	}
-	l.announcer.SetMinority(!l.state.SeesMajorityWithout(suspected))
+	l.announcer.SetMinority(!l.state.SeesMajority(suspected...))
 	l.apply(p, c)
 	l.recordConflicts(c)
 	return p.Wake

@@ -224,7 +224,7 @@ func (p *Planner) nextClaim(a *address, node string) election.Claim {
 	if a.isContested(p.cluster) && node == a.decision.Owner {
 		unheard = nil // the other side has just passed on its own suspicions, and would contest a weak claim in turn
 	}
-	next := a.claim.Next(node, p.cluster.OnGreaterSideWithout(unheard))
+	next := a.claim.Next(node, p.cluster.OnGreaterSide(unheard...))
 	next.Checked = a.isChecked()
 	return next
 }

@@ -224,7 +224,10 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 	}
 	c.New = p.decide(a, f, heir)
 	if c.New.Scope.IsStandIn() && successor == "" {
-		p.watchAsStandIn(a, &c.New)
+		p.doubting[a] = struct{}{}
+		if p.isSilent(a) { // answers in the owner's name would keep a node outside of gossip from taking the address
+			c.New.StandIn, c.New.Scope = "", network.Scope{}
+		}
 	}
 	if !p.joined && !p.started && c.New.Owner == p.self && c.Old.Owner != p.self {
 		c.New = c.Old // until it has joined

@@ -53,15 +53,6 @@ func (p *Planner) successor(a *address) (node string, why election.Reason) {
 	return order[0], why
 }
 
-// watchAsStandIn asks an absent owner that has no successor for signs of life. Without them, this node does not answer in its
-// name. That would keep a node outside of gossip from taking the address.
-func (p *Planner) watchAsStandIn(a *address, d *Decision) {
-	p.doubting[a] = struct{}{}
-	if p.isSilent(a) {
-		d.StandIn, d.Scope = "", network.Scope{}
-	}
-}
-
 // readStopped reads which absent owners no longer serve.
 func (p *Planner) readStopped(nodes map[string][]netip.Addr) {
 	if maps.EqualFunc(p.stopped, nodes, slices.Equal) {
