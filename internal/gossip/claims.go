@@ -62,32 +62,25 @@ const (
 	claimExcess  verdict = "claims_full" // the table is full
 )
 
-// merge stores a claim from the network if it wins.
-func (t *registers) merge(c Claim) verdict {
+// merge stores a claim from the network if it wins. loser is the other node that has claimed the address until then, if any.
+func (t *registers) merge(c Claim) (v verdict, loser string) {
 	if !valid(c) {
-		return claimInvalid
+		return claimInvalid, ""
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, known := t.entries[c.Addr]
 	if known && !c.Beats(e.Claim) {
-		return claimKnown
+		return claimKnown, ""
+	}
+	if known && e.forgotten.IsZero() && e.Node != c.Node {
+		loser = e.Node
 	}
 	if !t.set(c, e) {
-		return claimExcess
+		return claimExcess, ""
 	}
 	t.changed[c.Addr] = struct{}{}
-	return claimTaken
-}
-
-// claimant returns the node that claims an address, or "".
-func (t *registers) claimant(addr netip.Addr) string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if e, ok := t.entries[addr]; ok && e.forgotten.IsZero() {
-		return e.Node
-	}
-	return ""
+	return claimTaken, loser
 }
 
 // claim stores a claim of this node. If the address was forgotten, the epoch is raised above the forgotten one, because

@@ -116,7 +116,7 @@ func TestInvalidClaimsAreRejected(t *testing.T) {
 		"an epoch above the maximum": claimOf(vip, "n1", election.MaxEpoch+1),
 	} {
 		table := newRegisters()
-		if table.merge(c) != claimInvalid || table.claim(c) != claimInvalid || table.len() != 0 {
+		if v, _ := table.merge(c); v != claimInvalid || table.claim(c) != claimInvalid || table.len() != 0 {
 			t.Errorf("%s: accepted", name)
 		}
 	}
@@ -127,21 +127,21 @@ func TestNumberOfClaimsIsLimited(t *testing.T) {
 		table := newRegisters()
 		addr := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}) }
 		for i := range MaxClaims {
-			if v := table.merge(claimOf(addr(i), "n1", 1)); v != claimTaken {
+			if v, _ := table.merge(claimOf(addr(i), "n1", 1)); v != claimTaken {
 				t.Fatalf("claim %d: %v", i, v)
 			}
 		}
-		if v := table.merge(claimOf(addr(MaxClaims), "n1", 1)); v != claimExcess {
+		if v, _ := table.merge(claimOf(addr(MaxClaims), "n1", 1)); v != claimExcess {
 			t.Errorf("one more: %v", v)
 		}
-		if v := table.merge(claimOf(addr(0), "n2", 2)); v != claimTaken {
+		if v, _ := table.merge(claimOf(addr(0), "n2", 2)); v != claimTaken {
 			t.Errorf("a higher epoch for a known address: %v", v)
 		}
 		table.forget([]netip.Addr{addr(1)})
 		for table.next(1000) != nil {
 		}
 		time.Sleep(forgetTime + time.Second)
-		if v := table.merge(claimOf(addr(MaxClaims), "n1", 1)); v != claimTaken {
+		if v, _ := table.merge(claimOf(addr(MaxClaims), "n1", 1)); v != claimTaken {
 			t.Errorf("one more after another was forgotten: %v", v)
 		}
 	})

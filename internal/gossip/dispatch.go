@@ -128,12 +128,11 @@ func (r *Ring) handleMessage(b []byte) (formerOwners []string) {
 		switch s.kind {
 		case sectionClaims:
 			err = errors.Join(err, readClaims(s.b, func(c Claim) {
-				before := r.claims.claimant(c.Addr)
-				switch v := r.claims.merge(c); v {
+				switch v, loser := r.claims.merge(c); v {
 				case claimTaken:
 					news = true
-					if before != "" && before != c.Node {
-						formerOwners = append(formerOwners, before)
+					if loser != "" {
+						formerOwners = append(formerOwners, loser)
 					}
 				case claimInvalid, claimExcess:
 					r.metrics.rejected.WithLabelValues(string(v)).Inc()
