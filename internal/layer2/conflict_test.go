@@ -299,6 +299,32 @@ func TestOwnerAnnouncesAnAddressAfterAPeerHas(t *testing.T) {
 	w.announced(1, vip)
 }
 
+func TestOnlyAMajorityProbesAgainstAPeerAndOnlyIfThatIsLost(t *testing.T) {
+	vip, start := netip.MustParseAddr("192.0.2.100"), time.Now()
+	lost, inRing := start.Add(peerMemory), time.Time{}
+	for name, c := range map[string]struct {
+		peerUntil time.Time
+		minority  bool
+		claimAt   time.Duration // after the probe that has ended a pause
+		probes    bool
+	}{
+		"a member of the ring":                    {inRing, false, 10 * time.Second, false},
+		"a lost peer":                             {lost, false, 10 * time.Second, true},
+		"a lost peer, during first announcements": {lost, false, 300 * time.Millisecond, true},
+		"a lost peer, heard by a minority":        {lost, true, 10 * time.Second, false},
+	} {
+		p := deafPort(vip.String(), "192.0.2.9")
+		p.node.roster.Store(&roster{peers: map[MAC]time.Time{hw(theirMAC): c.peerUntil}})
+		p.node.minority.Store(c.minority)
+		p.queue.probe(subject{addr: vip}, start, 1, false)
+		drain(p.queue, start, 0, c.claimAt)
+		p.handleClaim(vip, hw(theirMAC), peer, start.Add(c.claimAt))
+		if s, _ := p.queue.next(start.Add(c.claimAt + 2*settleInterval)); s.addr != vip || s.probe != c.probes {
+			t.Errorf("%s: the next step is %+v, want an announcement with probe=%t", name, s, c.probes)
+		}
+	}
+}
+
 func TestMajorityTakesAnAddressBackFromALostPeer(t *testing.T) {
 	const vip = "192.0.2.100"
 	n, a := startOnLink(t)
@@ -307,18 +333,7 @@ func TestMajorityTakesAnAddressBackFromALostPeer(t *testing.T) {
 	a.Set(onSubnet(vip))
 	w.announced(1+len(repeats), vip)
 
-	w.claim(vip, theirMAC)
-	if got := w.announcementsBefore(a, "192.0.2.200", vip); got > 1 {
-		t.Errorf("it was announced %d times against a member of the ring", got)
-	}
 	a.SetPeers(nil)
-	a.SetMinority(true)
-	w.claim(vip, theirMAC)
-	if got := w.announcementsBefore(a, "192.0.2.201", vip); got > 1 {
-		t.Errorf("it was announced %d times by a minority", got)
-	}
-
-	a.SetMinority(false)
 	w.claim(vip, theirMAC)
 	w.until("the probe to which the peer yields", func(f []byte) bool { return isProbe(f, vip) })
 	w.until("an announcement after that", func(f []byte) bool { return gratuitous(f, vip) })

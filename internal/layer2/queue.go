@@ -164,11 +164,13 @@ func (q *queue) defend(addr netip.Addr, now time.Time) {
 	}
 }
 
-// retake announces an address as if it had just been taken over, unless its announcements are under way. A probe follows the first.
+// retake announces an address as if it had just been taken over, unless its announcements are under way. A probe follows the next one.
 func (q *queue) retake(addr netip.Addr, now time.Time) {
-	if e, ok := q.entries[subject{addr: addr}]; !ok || e.quiet || e.class == refresh {
-		q.put(&entry{subject: subject{addr: addr}, at: now, class: takeover, reminders: 1})
+	s := subject{addr: addr}
+	if e, ok := q.entries[s]; !ok || e.quiet || e.class == refresh {
+		q.add(addr, now)
 	}
+	q.entries[s].reminders = 1
 }
 
 // hasten announces an address once more in the near future.
