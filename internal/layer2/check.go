@@ -44,7 +44,7 @@ type checks struct {
 	unwitnessed bool                  // some wait for a host outside the cluster to witness their probes
 }
 
-// trialOf returns the current trial of an address that was not found free yet.
+// trialOf returns the current trial of an address.
 func (c *checks) trialOf(addr netip.Addr, now time.Time) *trial {
 	if c.trials[addr] == nil {
 		c.trials[addr] = &trial{began: now}
@@ -92,9 +92,8 @@ func (p *port) takeFree() (free []netip.Addr) {
 
 // finishCheck handles unanswered probes for an address that was not found free yet, and returns its new state.
 // Called with the lock held, like checkAgain.
-func (p *port) finishCheck(addr netip.Addr, now time.Time) state {
-	t, st := p.checks.trialOf(addr, now), p.addrs[addr]
-	delete(p.checks.trials, addr)
+func (p *port) finishCheck(addr netip.Addr, t *trial, now time.Time) state {
+	st := p.addrs[addr]
 	isAlone := !p.neighbors.canAsk() // the link may have only clients
 	hasGateway := p.uplink.gateway.addr.IsValid()
 	isVouched := t.vouched && !p.linkState().Failed()

@@ -54,7 +54,7 @@ func (w *linkWatch) meet(m message, sender origin, isGateway, four bool, now tim
 	}
 	isAsked := func(k host) bool { return k.kind == nodeHost && k.addr == m.claimed }
 	if isReply := !m.requested.IsValid() && !m.unsolicited; isReply && slices.ContainsFunc(w.neighbors.known, isAsked) {
-		w.neighbors.nodesAnswer = true
+		w.neighbors.nodeAnswered = now
 	}
 }
 
@@ -83,6 +83,12 @@ func (w *linkWatch) heardWitness() time.Time {
 // of probes. One answer is enough, because routers limit ARP.
 func (w *linkWatch) mayLackUplink(now time.Time) bool {
 	return len(w.uplink.routed) > 0 && now.Sub(w.heardOutside()) >= doubtProbes*probeInterval
+}
+
+// mayHaveLostProbe reports whether no host was heard after the last probe of a trial, although one was asked. That does not
+// matter on a silent link: the port probes again when it works.
+func (w *linkWatch) mayHaveLostProbe(t *trial) bool {
+	return !w.neighbors.heard.After(t.asked) && w.neighbors.canAsk() && !w.neighbors.isSilent()
 }
 
 // witnessesOfCheck returns the hosts to ask with a probe. The gateway is enough, unless all are needed.
@@ -114,8 +120,8 @@ func (w *linkWatch) missed(s *suspect) bool {
 	switch {
 	case s.asked.IsZero():
 		return false
-	case s.Away:
-		return w.neighbors.nodesAnswer && w.heardOutside().After(s.asked)
+	case s.Away: // a switch may isolate the nodes' ports from each other
+		return s.asked.Sub(w.neighbors.nodeAnswered) < staleAfter && w.heardOutside().After(s.asked)
 	}
 	return w.neighbors.heard.After(s.asked) || len(s.Addresses()) == 0 && !w.neighbors.canAsk()
 }

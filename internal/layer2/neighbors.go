@@ -14,7 +14,7 @@ const (
 	// maxSeekWait is the longest time between two searches for neighbors.
 	maxSeekWait = time.Minute
 
-	// staleAfter is the time since a neighbor was last heard after which another one can replace it.
+	// staleAfter is the time after which a neighbor's last sign of life no longer counts.
 	staleAfter = 10 * time.Second
 )
 
@@ -28,7 +28,7 @@ type neighbors struct {
 	missed int       // consecutive requests that no host answered in time
 
 	heardOutsider time.Time // like heard, for the gateway and other hosts outside the cluster
-	nodesAnswer   bool      // the kernel of a peer has answered a request
+	nodeAnswered  time.Time // when the kernel of a peer last answered a request
 
 	prompted time.Time // when all were last asked on behalf of a caller
 	seekAt   time.Time
@@ -193,5 +193,5 @@ func (n *neighbors) shouldSeek(now time.Time) bool {
 
 // remembered returns what the next port of the same interface starts with.
 func (n *neighbors) remembered() neighbors {
-	return neighbors{known: slices.Clone(n.known), heard: n.heard, nodesAnswer: n.nodesAnswer}
+	return neighbors{known: slices.Clone(n.known), heard: n.heard, nodeAnswered: n.nodeAnswered}
 }

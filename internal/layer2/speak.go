@@ -97,8 +97,15 @@ func (p *port) finishProbes(s step, now time.Time) (over *conflict, answered boo
 		return nil, p.handleUnanswered(s.addr, now)
 	}
 	if st, ok := p.addrs[s.addr]; ok && st.probing {
-		if answered, st.probing = st.unchecked, false; st.unchecked {
-			st = p.finishCheck(s.addr, now)
+		t := p.checks.trialOf(s.addr, now)
+		delete(p.checks.trials, s.addr)
+		switch {
+		case st.unchecked:
+			st, answered = p.finishCheck(s.addr, t, now), true
+		case p.mayHaveLostProbe(t):
+			p.probeAgain(s.addr, now)
+		default:
+			st.probing = false
 		}
 		if st.probing {
 			return nil, false
@@ -149,10 +156,8 @@ func (p *port) sendProbe(s subject, b []byte) {
 		// An owner that was paused or cut off leaves gossip time to say whether it still is the owner.
 		c := p.conflicts[s.addr]
 		takes = !st.standIn && (st.unchecked || c != nil && now.Sub(c.began) >= settleInterval)
-		if st.unchecked {
-			p.checks.trialOf(s.addr, now).recordProbe(p.heardWitness(), now)
-			neighbors = p.witnessesOfCheck(len(p.inquiries) > 0, now)
-		}
+		p.checks.trialOf(s.addr, now).recordProbe(p.heardWitness(), now)
+		neighbors = p.witnessesOfCheck(len(p.inquiries) > 0, now)
 	}
 	p.mu.Unlock()
 	proto := protocolOf(s.addr)

@@ -138,3 +138,26 @@ func TestLateStandInIsNoSignOfLife(t *testing.T) {
 		check(t, netlink.LinkDel(linkOf(t, "lan0")))
 	}
 }
+
+// A switch that isolates the nodes' ports from each other looks like the failure of an absent owner's link.
+func TestAbsentOwnerMissesRequestsOnlyWhereNodesHaveJustAnswered(t *testing.T) {
+	now, node := time.Now(), netip.MustParseAddr("192.0.2.12")
+	for name, c := range map[string]struct {
+		answers []time.Time
+		missed  bool
+	}{
+		"no node has answered":         {nil, false},
+		"a node has answered long ago": {[]time.Time{now.Add(-staleAfter)}, false},
+		"a node has just answered":     {[]time.Time{now.Add(-staleAfter), now.Add(-askEvery)}, true},
+	} {
+		var w linkWatch
+		w.neighbors.add(node, otherNode.MAC, nodeHost, now)
+		for _, at := range c.answers {
+			w.meet(message{from: otherNode.MAC, claimed: node}, peer, false, true, at)
+		}
+		w.neighbors.recordHeard(hw(theirMAC), now.Add(time.Millisecond))
+		if got := w.missed(&suspect{Suspect: Suspect{Own: node, Away: true}, asked: now}); got != c.missed {
+			t.Errorf("%s: missed is %t, want %t", name, got, c.missed)
+		}
+	}
+}

@@ -61,7 +61,7 @@ type Suspect struct {
 	Announced netip.Addr // the address of a Service, or zero; its speaker replies
 
 	// Away: its speaker is away, and nothing else suggests that it has failed. Its silence counts only while the clients' part
-	// of the link is heard, and if the kernels of nodes are known to answer there.
+	// of the link is heard, and if the kernel of some node has answered there lately.
 	Away bool
 }
 
