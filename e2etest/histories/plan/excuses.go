@@ -23,6 +23,7 @@ const (
 const (
 	restartGrace     = 30 * time.Second // the default of --restart-grace
 	holderSkipped    = 3 * time.Second  // until searches skip a node that has stopped
+	flushNoticed     = 5 * time.Second  // until the steering container finds that the rules of kube-proxy are gone
 	stillAsked       = 15 * time.Second // until they skip one with pods that has lost the pods' network
 	containerRestart = 20 * time.Second // until the liveness probe restarts a frozen steering container
 )
@@ -143,6 +144,12 @@ var excuses = []struct {
 		Quote: "searches skip the candidate after about 15 s, or after 3 s if it has no speaker",
 	}, func(s Step, c Connection) bool {
 		return c.passedOn() && s.Before.Container && s.Disconnects() && !s.Ends && c.ServedAfter < holderSkipped
+	}},
+	{delay, excuse.Limit{
+		Name: "a search asks a node whose rules were flushed", Page: "steering-internals.md", Most: 2 * flushNoticed,
+		Quote: "the rules of kube-proxy | within five seconds",
+	}, func(s Step, c Connection) bool {
+		return s.Kind == FlushRuleset && !s.Ends && s.on(c.Node) && s.Before.Container && c.ServedAfter < flushNoticed
 	}},
 	{delay, excuse.Limit{
 		Name: "a search asks a node without the pods' network", Page: "steering.md", Most: 2 * stillAsked,

@@ -165,4 +165,16 @@ var recorded = map[uint64]History{
 			{Kind: Split, Nodes: []string{"n3"}, Ends: true},
 		},
 	},
+	// A former owner loses its rules. New connections work all along, so they do not show when that is noticed.
+	900012: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, Services: []Service{
+			{Name: "local", Local: true, TCPOnly: true, IPv4: true, Owner: "n1"},
+		}},
+		Start: State{Container: true, Pods: []string{"n1", "n2"}},
+		Events: []Event{
+			{Kind: Move, To: "n2"},
+			{Kind: FlushRuleset, Nodes: []string{"n1"}},
+			{Kind: FlushRuleset, Nodes: []string{"n1"}, Ends: true},
+		},
+	},
 }
