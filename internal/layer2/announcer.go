@@ -209,6 +209,10 @@ func (a *Announcer) SetMinority(minority bool) { a.node.minority.Store(minority)
 // It is no witness, and a minority gives way to it as to a peer.
 func (a *Announcer) SetUnmet(unmet bool) { a.node.unmet.Store(unmet) }
 
+// SetRouters sets the addresses of the routers with which this node has BGP sessions. On a link without a gateway, they show that
+// it still works when the other nodes no longer answer.
+func (a *Announcer) SetRouters(routers []netip.Addr) { a.node.routers.Store(&routers) }
+
 // Conflicts returns the addresses of this node that other hosts currently claim, sorted by address and interface.
 // Changed is signaled when the result may be different.
 func (a *Announcer) Conflicts() []Conflict {

@@ -2,6 +2,7 @@ package layer2
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 type linkWatch struct {
 	neighbors neighbors
 	uplink    uplink
-	peers     int // how many other nodes gossip has on the link
+	routers   []netip.Addr // of BGP, which a search has asked
+	peers     int          // how many other nodes gossip has on the link
 	reported  network.LinkState
 	notify    func(before, now network.LinkState)
 }
@@ -37,13 +39,26 @@ func (w *linkWatch) reportLink() {
 	}
 }
 
+// seekRouters returns the routers that a search for neighbors asks: the gateway, or without one those of BGP. These are only needed
+// when the known neighbors do not answer.
+func (w *linkWatch) seekRouters(ofBGP []netip.Addr) []netip.Addr {
+	switch gateway := w.uplink.gateway.addr; {
+	case gateway.IsValid():
+		return []netip.Addr{gateway}
+	case w.neighbors.missed == 0:
+		return nil
+	}
+	w.routers = ofBGP
+	return ofBGP
+}
+
 // meet adds the sender of a message to the neighbors. four says that they are asked by ARP.
 func (w *linkWatch) meet(m message, sender origin, isGateway, four bool, now time.Time) {
 	kind := clientHost
 	switch {
 	case sender == peer:
 		kind = nodeHost
-	case isGateway:
+	case isGateway || slices.Contains(w.routers, m.claimed):
 		kind = router
 	}
 	// The source of a request is the host's own address, and so is one that it announces to this node alone. Others may

@@ -3,6 +3,7 @@ package layer2
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -240,6 +241,45 @@ func TestRouterIsANeighbor(t *testing.T) {
 	wait.For(t, "it is heard", func() bool { return !lastHeard(a, "lan0").IsZero() })
 	n.removeAddress("lan0", "192.0.2.2/24")
 	wait.For(t, "the link is silent without it", func() bool { return silent(a, "lan0") })
+}
+
+func TestRouterOfBGPShowsThatALinkWithoutAGatewayWorks(t *testing.T) {
+	const router = "192.0.2.1"
+	n, a := startOnLink(t)
+	w := n.tap("lan0")
+	w.introduces(a, "lan0", "192.0.2.2", "192.0.2.11")
+	n.removeAddress("lan0", "192.0.2.2/24")
+	wait.For(t, "the link is silent without the peer", func() bool { return silent(a, "lan0") })
+
+	a.SetRouters([]netip.Addr{netip.MustParseAddr(router)})
+	n.addAddress("lan0", router+"/24")
+	wait.For(t, "the router ends the silence", func() bool { return !silent(a, "lan0") })
+	heard := lastHeard(a, "lan0")
+	wait.For(t, "it answers again and again", func() bool { return lastHeard(a, "lan0").Sub(heard) > time.Second })
+	n.removeAddress("lan0", router+"/24")
+	wait.For(t, "the link is silent without it", func() bool { return silent(a, "lan0") })
+}
+
+func TestRoutersOfBGPAreAskedOnlyIfNoOtherHostShowsThatTheLinkWorks(t *testing.T) {
+	gateway, onLink := netip.MustParseAddr("192.0.2.254"), netip.MustParseAddr("192.0.2.1")
+	own := netip.MustParsePrefix("192.0.2.11/24")
+	var n node
+	n.routers.Store(&[]netip.Addr{onLink, own.Addr(), netip.MustParseAddr("198.51.100.1"), {}})
+	for name, c := range map[string]struct {
+		gateway netip.Addr
+		missed  int
+		want    []netip.Addr
+	}{
+		"the neighbors answer":   {netip.Addr{}, 0, nil},
+		"a neighbor has not":     {netip.Addr{}, 1, []netip.Addr{onLink}},
+		"the link has a gateway": {gateway, 1, []netip.Addr{gateway}},
+	} {
+		w := linkWatch{neighbors: neighbors{missed: c.missed}}
+		w.uplink.setGateway(c.gateway)
+		if got := w.seekRouters(n.routersIn([]netip.Prefix{own})); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v are asked, want %v", name, got, c.want)
+		}
+	}
 }
 
 // Other nodes may have taken over the addresses during the silence.

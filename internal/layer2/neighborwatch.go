@@ -178,7 +178,7 @@ func (p *port) askNeighbors(ask []host, b []byte) (sent bool) {
 	return sent
 }
 
-// findNeighbors searches for neighbors. It sends a request for the router, and introduces this node to some peers. They
+// findNeighbors searches for neighbors. It sends requests for routers, and introduces this node to some peers. They
 // answer with a request, which contains their addresses. Before, only their MACs are known, and not their links.
 func (p *port) findNeighbors(b []byte) {
 	p.mu.RLock()
@@ -188,16 +188,22 @@ func (p *port) findNeighbors(b []byte) {
 		return
 	}
 	proto := protocolOf(from)
-	if gw := p.readGateway(); gw.IsValid() && gw.Is4() == from.Is4() {
-		_ = p.write(proto, request(b, MAC{}, p.link.MAC, from, gw)) // repeated by the next search
+	p.readGateway()
+	p.mu.Lock()
+	routers := p.seekRouters(p.node.routersIn(p.own))
+	p.mu.Unlock()
+	for _, addr := range routers {
+		if addr.Is4() == from.Is4() {
+			_ = p.write(proto, request(b, MAC{}, p.link.MAC, from, addr)) // repeated by the next search
+		}
 	}
 	for _, mac := range p.node.randomPeers(enoughPeers) {
 		_ = p.write(proto, introduction(b, mac, p.link.MAC, from))
 	}
 }
 
-// readGateway reads the link's gateway from the node's routes, and returns it.
-func (p *port) readGateway() netip.Addr {
+// readGateway reads the link's gateway from the node's routes.
+func (p *port) readGateway() {
 	p.mu.RLock()
 	v4 := ownAddress(p.own).Is4()
 	p.mu.RUnlock()
@@ -205,7 +211,6 @@ func (p *port) readGateway() netip.Addr {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.uplink.setGateway(gateway)
-	return gateway
 }
 
 // ownAddress returns this node's address for requests to neighbors, or the invalid address if it has none on the link.

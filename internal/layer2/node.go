@@ -2,6 +2,8 @@ package layer2
 
 import (
 	"math/rand/v2"
+	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +16,7 @@ type node struct {
 	unmet     atomic.Bool // see SetUnmet
 	quiesced  atomic.Bool // it sends no more announcements and probes
 	roster    atomic.Pointer[roster]
+	routers   atomic.Pointer[[]netip.Addr] // see SetRouters
 	addresses *netmon.Addresses
 }
 
@@ -84,6 +87,20 @@ func (n *node) receive(frame []byte) (message, bool) {
 	source := MAC(frame[6:])
 	lateStandIn := source != m.from && n.inRing(source) && n.hasLost(m.from)
 	return m, !lateStandIn
+}
+
+// routersIn returns the routers whose addresses are in the subnets of a port. own are the node's addresses there.
+func (n *node) routersIn(own []netip.Prefix) (out []netip.Addr) {
+	all := n.routers.Load()
+	if all == nil {
+		return nil
+	}
+	for _, addr := range *all {
+		if slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(addr) && p.Addr() != addr }) {
+			out = append(out, addr)
+		}
+	}
+	return out
 }
 
 // randomPeers returns the MACs of up to count peers, in turn. They may be on other links.

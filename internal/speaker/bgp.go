@@ -74,11 +74,13 @@ func (b *bgpPart) update(c *changes) time.Time {
 	again := !b.applied || c.Config != nil || c.Nodes != nil || c.Passwords != nil
 	if again {
 		b.updatePeers()
-		names := make([]string, 0, len(b.published.peers))
+		var names []string
+		var addresses []netip.Addr
 		for _, peer := range b.published.peers {
-			names = append(names, peer.Name)
+			names, addresses = append(names, peer.Name), append(addresses, peer.Address)
 		}
 		b.routes.SetPeers(names)
+		b.announcer.SetRouters(addresses)
 	}
 	if b.routes.NeedsEntries() && b.reporter != nil { // without reports, the next speaker would end a yield without a test
 		b.routes.SetEntries(b.steeringEntries())

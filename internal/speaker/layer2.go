@@ -26,6 +26,7 @@ type Layer2 interface {
 	Use(interfaces []string)
 	FollowRouters(bool)
 	SetPeers([]layer2.Interface)
+	SetRouters([]netip.Addr)
 	Interfaces() []layer2.Interface
 	Attached() []string // also the interfaces without carrier, but no ports of bridges or bonds
 	Conflicts() []layer2.Conflict

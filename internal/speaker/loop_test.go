@@ -164,6 +164,7 @@ func (d *fakeDriver) Silent() map[layer2.Neighbor]bool {
 	return out
 }
 func (d *fakeDriver) TakeChecked() []netip.Addr { return nil }
+func (d *fakeDriver) SetRouters([]netip.Addr)   {}
 func (d *fakeDriver) SetUnmet(bool)             {}
 func (d *fakeDriver) SetMinority(on bool)       { d.mu.Lock(); defer d.mu.Unlock(); d.minority = on }
 

@@ -79,7 +79,7 @@ type shared struct {
 	serving *serving.Planner // to the nodes that serve connections together
 
 	ring        Ring
-	announcer   Layer2   // only layer2Part announces with it; kernelPart asks it about the interfaces
+	announcer   Layer2   // only layer2Part announces with it; others ask it about the interfaces, or name routers
 	reporter    Reporter // nil if nothing is reported
 	servicePath func() kubeproxy.Health
 	system      System

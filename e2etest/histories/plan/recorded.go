@@ -177,4 +177,17 @@ var recorded = map[uint64]History{
 			{Kind: FlushRuleset, Nodes: []string{"n1"}, Ends: true},
 		},
 	},
+	// On the clients' network, n3 hears only the router, which is not its gateway. The drain sends it connections of n2.
+	900013: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3", "n4"}, TwoNetworks: true, BGP: true, Services: []Service{
+			{Name: "local-entrynode", Local: true, TCPOnly: true, IPv4: true, IPv6: true},
+		}},
+		Start: State{Container: true, Pods: []string{"n1", "n2", "n3"}},
+		Events: []Event{
+			{Kind: Split, Nodes: []string{"n3"}},
+			{Kind: Drain, Nodes: []string{"n1"}},
+			{Kind: Split, Nodes: []string{"n3"}, Ends: true},
+			{Kind: Drain, Nodes: []string{"n1"}, Ends: true},
+		},
+	},
 }
