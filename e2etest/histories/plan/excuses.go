@@ -125,7 +125,10 @@ var excuses = []struct {
 		Quote: "Until then, every kube-proxy still sends connections to the dead node's pods",
 	}, func(s Step, c Connection) bool {
 		returnsWithOldEndpoints := s.Ends && s.Disconnects()
-		return !c.Service.Local && c.Use != Idle && (slices.ContainsFunc(s.Before.Pods, s.stopsNode) || returnsWithOldEndpoints)
+		// A node keeps an unanswered SYN for two minutes, and drops the later packets. Only the container removes it.
+		keepsFirstSYN := c.Use == Fresh && !s.Before.Container && s.brief() && slices.ContainsFunc(s.Before.Pods, s.on)
+		podIsGone := slices.ContainsFunc(s.Before.Pods, s.stopsNode) || returnsWithOldEndpoints || keepsFirstSYN
+		return !c.Service.Local && c.Use != Idle && podIsGone
 	}},
 	{hang, excuse.Limit{
 		Name: "the serving node's conntrack table is flushed", Page: "steering.md",

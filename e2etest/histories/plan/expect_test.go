@@ -53,6 +53,8 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"it comes from a pod, and another node dies", []Event{on(PowerFailure, "n2")}, fromPod, Alive, Alive},
 		{"its node's network stops first, and it never sends", []Event{on(NetworkFirst, "n3")}, cluster(Silent, "n3", "n1", "n3"), Hangs, Hangs},
 		{"the node of its pod pauses", []Event{on(Pause, "n1")}, cluster(Busy, "n3", "n1", "n3"), Alive, Alive},
+		{"it opens while another pod's node pauses", []Event{on(Pause, "n2")}, cluster(Fresh, "n1", "n1", "n3", "n1"), Hangs, Alive},
+		{"it opens while a node without pods pauses", []Event{on(Pause, "n4")}, cluster(Fresh, "n1", "n1", "n3", "n1"), Reset, Alive},
 		{"its client is a pod, and the server's node pauses", []Event{on(Pause, "n1")}, inside, Alive, Alive},
 		{"its node pauses, and keeps the address", []Event{on(Pause, "n1")}, local(Busy, "n1"), Alive, Alive},
 		{"its node pauses, and loses the address", []Event{on(Pause, "n1")}, local(Busy, "n1", "n2"), Reset, Reset},
