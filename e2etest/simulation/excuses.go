@@ -256,11 +256,12 @@ func (s *service) lacksMajority() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && !n.seesMajority() })
 }
 
-// seesMajority is hasMajority without the nodes whose speakers have been given up, or have reported a shutdown.
+// seesMajority is hasMajority without the nodes whose speakers have been given up, or have stopped after a drain or at a shutdown.
 func (n *node) seesMajority() bool {
 	seen := 0
 	for _, o := range n.w.nodes {
-		if o == n || n.internal.reaches(o.internal) && !o.abandoned && !slices.Contains(o.warned, n) {
+		hasLeft := o.drained && !o.takesPart() || slices.Contains(o.warned, n)
+		if o == n || n.internal.reaches(o.internal) && !o.abandoned && !hasLeft {
 			seen++
 		}
 	}

@@ -12,6 +12,7 @@ import (
 type past struct {
 	attended  time.Duration    // when its speaker last took part
 	abandoned bool             // see updateAbandoned
+	drained   bool             // it was cordoned or drained when its speaker last took part
 	hit       time.Time        // when a step for it last began or ended
 	returned  time.Time        // when it last began to reach more nodes
 	joined    time.Time        // when its last speaker finished its start
@@ -30,6 +31,9 @@ func (p period) beganBy(t time.Time) bool { return !t.Before(p.first) }
 func (n *node) updatePast() {
 	now := time.Now()
 	n.updateAbandoned()
+	if n.takesPart() {
+		n.drained = n.has(script.Cordon, script.Drain)
+	}
 	if n.speaks() && !n.takesPart() {
 		n.joined = now
 	}
