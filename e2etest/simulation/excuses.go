@@ -19,6 +19,9 @@ type limit struct {
 // firstAnswer is the three seconds for which speakers wait for each other, and one more for a claim and its probes.
 const firstAnswer = 4 * time.Second
 
+// probes is how many ARP probes a node sends for a new address.
+const probes = 3
+
 // lastProbe is how long a node waits for an answer to its last ARP probe.
 const lastProbe = 100 * time.Millisecond
 
@@ -29,12 +32,16 @@ var failover = &limit{
 	[]Rule{Unanswered, Unserved, Stale, Deleted}, (*service).isDisturbed,
 }
 
-// lateUplink also excuses one announcement of the stranger's address, see observe.
+// lateUplink also excuses one announcement of the stranger's address, see judgeForeign.
 var lateUplink = &limit{
 	excuse.Limit{Name: "an uplink returns after the last probe", Most: lastProbe, Page: "ownership.md",
 		Quote: "If an uplink returns within 0.1 s after the last ARP probe"},
 	[]Rule{Moved}, (*service).wasTakenAtReturn,
 }
+
+// lostProbes ends the history, because no node can know from then on that the address is the stranger's. See judgeForeign.
+var lostProbes = &limit{Limit: excuse.Limit{Name: "all probes are lost", Most: lookInterval, Page: "ownership.md",
+	Quote: "If a link loses all three ARP probes or their answers"}}
 
 // wasTakenAtReturn reports whether the owner has just returned, and did not have the address while it was cut off.
 func (s *service) wasTakenAtReturn() bool {
@@ -97,6 +104,7 @@ var limits = []*limit{
 		[]Rule{Moved}, func(s *service) bool { return s.meetsClaim(s.former) },
 	},
 	lateUplink,
+	lostProbes,
 	{
 		excuse.Limit{Name: "hand-over", Most: time.Second, Page: "architecture.md",
 			Quote: "at most one announces an address, except for less than a second during a move"},

@@ -94,11 +94,21 @@ func (w *world) observe(from *port, frame []byte) {
 	case answersJudge && !slices.Contains(s.named, named):
 		s.named = append(s.named, named)
 	case w.nodeWith(network.MAC(frame)) == nil && isHeard && s.name == w.script.Stranger:
-		if isAnnouncement && from.node.hasProbedUnheard() {
-			w.tally.Add(lateUplink.Limit, lateUplink.Most)
-		} else {
-			s.breaks(Foreign)
-		}
+		s.judgeForeign(from, isAnnouncement)
+	}
+}
+
+// judgeForeign judges a frame that gives the stranger's address to a node.
+func (s *service) judgeForeign(from *port, isAnnouncement bool) {
+	switch w := s.w; {
+	case w.undecidable:
+	case from.lostProbes >= probes:
+		w.tally.Add(lostProbes.Limit, lostProbes.Most)
+		w.undecidable = true
+	case isAnnouncement && from.node.hasProbedUnheard():
+		w.tally.Add(lateUplink.Limit, lateUplink.Most)
+	default:
+		s.breaks(Foreign)
 	}
 }
 
@@ -117,7 +127,7 @@ func (w *world) judge() (over bool) {
 		}
 		settled = settled && len(s.excused) == 0
 	}
-	return settled || w.result.Broken != ""
+	return settled || w.undecidable || w.result.Broken != ""
 }
 
 func (s *service) traceAnswers() {

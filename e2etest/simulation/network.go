@@ -38,6 +38,8 @@ type port struct {
 	mac     network.MAC
 	cache   map[netip.Addr]network.MAC // the ARP entries for Services; nil unless the host is a client
 	busy    time.Duration              // until its last frame has arrived
+
+	lostProbes int // requests for the stranger's address since its last answer that it would have answered on a link without loss
 }
 
 func addressOn(n script.Network, host byte) netip.Addr {
@@ -58,7 +60,7 @@ func (w *world) addHosts() {
 	w.client = w.addPort("the client", script.LAN, addressOn(script.LAN, 2))
 	w.gateway.cache, w.client.cache = map[netip.Addr]network.MAC{}, map[netip.Addr]network.MAC{}
 	if w.script.Stranger != "" {
-		w.addPort("the stranger", script.LAN, addressOf(w.script.Stranger))
+		w.stranger = w.addPort("the stranger", script.LAN, addressOf(w.script.Stranger))
 	}
 	w.after(clientPatience, w.resolve)
 }
@@ -127,7 +129,10 @@ func (p *port) send(to *port, arrive func()) {
 func (p *port) request(addr netip.Addr) { p.sendARP(p.frame(arp.OperationRequest, broadcast, addr)) }
 
 func (p *port) sendARP(frame []byte) {
-	destination := network.MAC(frame)
+	destination, stranger := network.MAC(frame), p.w.stranger
+	if stranger != nil && parseARP(frame).TargetIP == stranger.addr && p.has(script.Lose) && p.reaches(stranger) {
+		p.lostProbes++ // until the answer arrives
+	}
 	for _, to := range p.w.ports {
 		if to != p && (destination == broadcast || destination == to.mac) {
 			p.send(to, func() { to.receiveARP(frame) })
@@ -139,6 +144,9 @@ func (p *port) sendARP(frame []byte) {
 func (p *port) receiveARP(frame []byte) {
 	packet := parseARP(frame)
 	sender, isTarget := network.MAC(packet.SenderHardwareAddr), packet.TargetIP == p.addr
+	if p.w.stranger != nil && sender == p.w.stranger.mac {
+		p.lostProbes = 0
+	}
 	if _, known := p.cache[packet.SenderIP]; known || isTarget && p.cache != nil {
 		p.cache[packet.SenderIP] = sender
 	}

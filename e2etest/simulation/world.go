@@ -76,9 +76,12 @@ type world struct {
 	ports    []*port
 	gateway  *port
 	client   *port
+	stranger *port // or nil
 	inForce  []*script.Step
 	result   Result
 	over     bool
+
+	undecidable bool // see lostProbes
 }
 
 func (w *world) locked(f func()) {
