@@ -29,6 +29,9 @@ func (p *Planner) opens(a *address) time.Time {
 	if v.why != election.NotAlive { // what this node knows may be from before a partition
 		at = latest(at, p.cluster.LinkSettled(), latest(p.cluster.Reunited, p.cluster.Rejoined).Add(cluster.NewsTime))
 	}
+	if v.why.Optional() && a.claim.Weak() { // if its node has just returned, the owner in the majority is about to reject it
+		at = latest(at, p.cluster.Arrived.At.Add(cluster.NewsTime))
+	}
 	switch v.why {
 	case election.ServicePathDown, election.Impaired:
 		return latest(at, v.since.Add(cluster.CommonFault))

@@ -390,3 +390,24 @@ func TestAddressesOfOneServiceSeparateAgain(t *testing.T) {
 		}
 	}
 }
+
+// n3 has missed who has the address in the majority. If it took the address at once, it would outbid that owner.
+func TestOptionalMoveWaitsUntilAReturnedMinorityCanBeRejected(t *testing.T) {
+	for epoch, isWeak := range map[uint64]bool{3: false, 4: true} {
+		f := newFollowing(t)
+		p := f.planners["n3"]
+		p.SetMembers(f.ring[1:])
+		p.Plan(f.now)
+		f.now = f.now.Add(time.Minute)
+		f.ring[0].Health.Misplaced = []netip.Addr{vipAddr}
+		p.SetService(key("shop"), clustertest.WithPods(f.services[0], "a@n3"))
+		p.SetClaims(claimOf("n1", epoch), f.now)
+		p.SetMembers(f.ring)
+		if plan := p.Plan(f.now); (len(plan.Claims) == 0) != isWeak {
+			t.Errorf("n1 returns with epoch %d, and n3 claims %v at once", epoch, plan.Claims)
+		}
+		if p.Plan(f.now.Add(cluster.NewsTime)); p.claim(vipAddr).Node != "n3" {
+			t.Errorf("n1 returns with epoch %d, and n3 never takes the address", epoch)
+		}
+	}
+}
