@@ -140,6 +140,9 @@ func (w *world) finish() Result {
 
 // advance begins and ends the steps that are due now.
 func (w *world) advance() {
+	for _, s := range w.services {
+		s.updateCauses() // one may have begun since the last look, and end now
+	}
 	w.inForce = nil
 	for i, step := range w.script.Steps {
 		switch w.now() {
