@@ -97,10 +97,20 @@ func (s *service) wouldBalance(n *node) bool {
 		case o.hasPodOn(s.owner) != o.hasPodOn(n):
 		case o.name == s.w.script.Stranger: // the wire does not show which node waits for this address
 			shares[s.owner]++
-		case o.owner == n && slices.ContainsFunc(s.w.nodes, func(at *node) bool { return o.hasPodOn(at) != s.hasPodOn(at) }):
+		case o.holder() == n && slices.ContainsFunc(s.w.nodes, func(at *node) bool { return o.hasPodOn(at) != s.hasPodOn(at) }):
 		case !o.isNew:
-			shares[o.owner]++
+			shares[o.holder()]++
 		}
 	}
 	return shares[s.owner] > max(1, shares[n])
+}
+
+// holder returns the owner, or the node that answers in its place where clients do not hear it.
+func (s *service) holder() *node {
+	answersApart := func(n *node) bool { return time.Since(s.apart[n]) < lookInterval }
+	at := slices.IndexFunc(s.w.nodes, answersApart)
+	if at < 0 || len(s.named) > 0 || answersApart(s.owner) {
+		return s.owner
+	}
+	return s.w.nodes[at]
 }
