@@ -122,6 +122,9 @@ func (l *layer2Part) update(c *changes) time.Time {
 	for _, addr := range p.Decided {
 		c.announced[addr] = struct{}{}
 	}
+	if c.now.Before(l.state.Arrived.At.Add(cluster.Settling)) { // a member that returns passes on the suspicions of its side
+		suspected = nil
+	}
 	l.announcer.SetMinority(!l.state.SeesMajority(suspected...))
 	l.apply(p, c)
 	l.recordConflicts(c)
