@@ -33,8 +33,6 @@ func (p *Planner) isProven(a *address, now time.Time) bool {
 		return true
 	case fate == cluster.Present || fate == cluster.Away:
 		return p.isSilent(a)
-	case a.isStranded(p.cluster) && !p.isSilent(a): // the owner's side may have a reason not to answer
-		return false
 	case answer.Free:
 		return true
 	case p.cluster.Steady && p.cluster.LastKnown(a.claim.Node).Health.Draining: // it has asked to be replaced
@@ -49,23 +47,6 @@ func (p *Planner) isProven(a *address, now time.Time) bool {
 	if !p.answersElsewhere(a) {
 		a.question = network.Question{Addr: a.addr, Scope: a.electorate.Fact(p.self).Scope,
 			Take: p.cluster.SeesMajority() && !now.Before(p.cluster.Lost.At.Add(cluster.PartingTime))}
-	}
-	return false
-}
-
-// isStranded reports whether this node has lost the network of gossip, and with it all pods of an address, but can still ask the
-// owner on another link.
-func (a *address) isStranded(s *cluster.State) bool {
-	pods, self, owner := a.placement.pods.Used, s.Members[s.Self], s.LastKnown(a.claim.Node)
-	carriesGossip := func(i network.Interface) bool { return self.GossipsOn(i) && !i.Link.Failed() }
-	hasLostNetwork := slices.ContainsFunc(owner.Health.Interfaces, owner.GossipsOn) && !slices.ContainsFunc(self.Health.Interfaces, carriesGossip)
-	if !hasLostNetwork || s.SeesMajority() || len(pods) == 0 || slices.Contains(pods, s.Self) {
-		return false
-	}
-	for n, request := range a.requestsTo(owner, s.Self) {
-		if !s.HasFailed(n.Interface) && request.Own.IsValid() {
-			return true
-		}
 	}
 	return false
 }

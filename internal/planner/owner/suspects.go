@@ -78,8 +78,8 @@ func (p *Planner) suspects(now time.Time) map[network.Neighbor]network.Suspect {
 			for _, m := range missing {
 				ask(m, a)
 			}
-		} else if _, there := p.cluster.Members[a.claim.Node]; there || a.isStranded(p.cluster) {
-			ask(p.cluster.LastKnown(a.claim.Node), a)
+		} else if owner, there := p.cluster.Members[a.claim.Node]; there {
+			ask(owner, a)
 		}
 	}
 	return out
