@@ -247,6 +247,7 @@ func FuzzMessage(f *testing.F) {
 	known := record{Member: Member{Node: "n3", Health: Health{Interfaces: []Interface{vlan(1), vlan(2)}}}, instance: 1, revision: 2}
 	f.Add(message(writeHealth(known, 2*maxHealth)...))
 	f.Add(message(writeHealth(known, 80)...))
+	f.Add(message(section{sectionMACs, writeMACs("n3", vlan(1).MACs())}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := ringWith(b)
 		defer r.absences.endAll()

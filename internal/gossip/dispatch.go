@@ -148,6 +148,8 @@ func (r *Ring) handleMessage(b []byte) (formerOwners []string) {
 			err = errors.Join(err, r.membership.handleHeartbeat(s.b))
 		case sectionLost:
 			err = errors.Join(err, r.membership.handleLost(s.b))
+		case sectionMACs:
+			err = errors.Join(err, r.macs.handleReport(s.b))
 		}
 	}
 	switch {
@@ -167,5 +169,6 @@ func (r *Ring) fullState() []byte {
 	for _, c := range r.claims.all() {
 		w.append(c, math.MaxInt)
 	}
-	return message(slices.Concat(r.membership.sections(), r.absences.sections(), r.excerptSections(), []section{{sectionClaims, w.b}})...)
+	nodes := slices.Concat(r.membership.sections(), r.absences.sections(), r.macs.sections(), r.excerptSections())
+	return message(append(nodes, section{sectionClaims, w.b})...)
 }

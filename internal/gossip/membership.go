@@ -18,6 +18,7 @@ import (
 type membership struct {
 	*state
 	absences *absences
+	macs     *macBook
 	detector detector
 	alarms   falseAlarms
 	timerAt  time.Time   // when the timer fires
@@ -86,6 +87,7 @@ func (s *membership) update(m record) {
 		s.detector.update(m, time.Now())
 	}
 	s.absences.update(before, m)
+	s.macs.update(m.Member)
 	idle.Notify(s.changed)
 }
 

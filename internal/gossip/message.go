@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"heraldlb.io/herald/internal/network"
 )
 
 // All messages between members, in packets and in exchanges of full states, have one format: a version byte, followed
@@ -39,6 +41,9 @@ const (
 	// sectionLost contains a member that does not answer the sender, although memberlist may still consider it alive:
 	// instance (4 bytes) and name.
 	sectionLost = 6
+
+	// sectionMACs contains the MACs that a missing node reported last: length of its name and name, and 6 bytes for each MAC.
+	sectionMACs = 7
 )
 
 const (
@@ -181,6 +186,26 @@ func readAbsence(b []byte) (m record, left time.Duration, err error) {
 	reported, err := decode(r.b)
 	m.apply(reported)
 	return m, left, err
+}
+
+func writeMACs(node string, macs []network.MAC) []byte {
+	b := append([]byte{byte(len(node))}, node...)
+	for _, mac := range macs {
+		b = append(b, mac[:]...)
+	}
+	return b
+}
+
+func readMACs(b []byte) (node string, macs []network.MAC, err error) {
+	r := reader{b: b}
+	node = string(r.bytes(int(r.byte())))
+	for !r.short && len(r.b) > 0 {
+		macs = append(macs, network.MACFrom(r.bytes(len(network.MAC{}))))
+	}
+	if r.short || node == "" {
+		return "", nil, errMessage
+	}
+	return node, macs, nil
 }
 
 // healthPart is the content of sectionHealth.

@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/internal/idle"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/probe"
 )
 
@@ -76,6 +77,7 @@ type Ring struct {
 	*state
 	membership *membership
 	absences   *absences
+	macs       *macBook
 	joiner     *joiner
 	udp        udpCheck
 	keys       *keychain // used by Run only
@@ -113,12 +115,15 @@ func New(cfg Config, logger log.Logger, reg prometheus.Registerer) *Ring {
 		byNode: map[string]*absence{},
 		ended:  map[string]uint32{},
 	}
+	macs := &macBook{state: s, byNode: map[string][]network.MAC{}, fresh: map[string]struct{}{}}
 	r := &Ring{
 		state:    s,
 		absences: absent,
+		macs:     macs,
 		membership: &membership{
 			state:      s,
 			absences:   absent,
+			macs:       macs,
 			detector:   detector{self: cfg.Node, instance: instance, tuning: t, peers: map[string]*liveness{}},
 			alarms:     falseAlarms{},
 			unread:     func() bool { return false },
@@ -153,6 +158,7 @@ func (r *Ring) Want(peers []Peer) {
 	}
 	r.wanted = peers
 	r.absences.forgetUnexpected()
+	r.macs.forgetUnexpected()
 	r.metrics.wanted.Set(float64(len(peers) + 1))
 	idle.Notify(r.joiner.wantChanged)
 }
@@ -202,8 +208,8 @@ func (r *Ring) Nodes() (members, unattendedNodes []Member) {
 	return members, r.absences.list(unattended)
 }
 
-// Changed receives a value when the results of Members, TakeClaims or Ready may have changed. Several changes can
-// result in one value.
+// Changed receives a value when the results of Members, TakeClaims, TakeMACs or Ready may have changed. Several
+// changes can result in one value.
 func (r *Ring) Changed() <-chan struct{} { return r.changed }
 
 // Suspected returns the members of which neither the speaker nor the kernel answers, sorted. They may soon be lost, or were lost

@@ -186,6 +186,20 @@ func (a *Announcer) SetPeers(interfaces []Interface) {
 	}
 }
 
+// AddFormerPeers makes MACs count as those of former peers, unless SetPeers names them. It is for nodes that were lost before
+// this speaker could meet them.
+func (a *Announcer) AddFormerPeers(macs []MAC) {
+	if len(macs) == 0 {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, mac := range macs {
+		a.formerPeers[mac] = time.Now().Add(peerMemory)
+	}
+	a.updateRoster()
+}
+
 // updateRoster passes the nodes' MACs to the ports. Called with the lock held.
 func (a *Announcer) updateRoster() {
 	r := &roster{own: map[MAC]struct{}{}, there: a.peers}

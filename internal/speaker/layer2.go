@@ -26,6 +26,7 @@ type Layer2 interface {
 	Use(interfaces []string)
 	FollowRouters(bool)
 	SetPeers([]layer2.Interface)
+	AddFormerPeers([]layer2.MAC)
 	SetRouters([]netip.Addr)
 	Interfaces() []layer2.Interface
 	Attached() []string // also the interfaces without carrier, but no ports of bridges or bonds
@@ -109,6 +110,7 @@ func (l *layer2Part) update(c *changes) time.Time {
 	}
 	if c.ring {
 		l.announcer.SetPeers(interfacesOfOthers(c.members, l.node))
+		l.announcer.AddFormerPeers(l.ring.TakeMACs())
 	}
 	if c.ring || c.Nodes != nil {
 		l.announcer.SetUnmet(l.state.MissesUnmetNode())

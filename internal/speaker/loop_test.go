@@ -68,6 +68,7 @@ func (r *fakeRing) Members() []gossip.Member {
 	return append([]gossip.Member{{Node: r.self, Health: r.health}}, r.others...)
 }
 func (r *fakeRing) Nodes() (_, _ []gossip.Member)     { return r.Members(), nil }
+func (r *fakeRing) TakeMACs() []layer2.MAC            { return nil }
 func (r *fakeRing) Suspected() []string               { return nil }
 func (r *fakeRing) SuspectedChanged() <-chan struct{} { return nil }
 func (r *fakeRing) Claim(claims []gossip.Claim) {
@@ -163,10 +164,11 @@ func (d *fakeDriver) Silent() map[layer2.Neighbor]bool {
 	}
 	return out
 }
-func (d *fakeDriver) TakeChecked() []netip.Addr { return nil }
-func (d *fakeDriver) SetRouters([]netip.Addr)   {}
-func (d *fakeDriver) SetUnmet(bool)             {}
-func (d *fakeDriver) SetMinority(on bool)       { d.mu.Lock(); defer d.mu.Unlock(); d.minority = on }
+func (d *fakeDriver) TakeChecked() []netip.Addr   { return nil }
+func (d *fakeDriver) SetRouters([]netip.Addr)     {}
+func (d *fakeDriver) AddFormerPeers([]layer2.MAC) {}
+func (d *fakeDriver) SetUnmet(bool)               {}
+func (d *fakeDriver) SetMinority(on bool)         { d.mu.Lock(); defer d.mu.Unlock(); d.minority = on }
 
 func (d *fakeDriver) carrier(on bool) {
 	d.mu.Lock()

@@ -18,6 +18,7 @@ import (
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/netmon"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/planner/routes"
 	"heraldlb.io/herald/internal/planner/serving"
@@ -33,6 +34,7 @@ type Ring interface {
 	Claim([]gossip.Claim)
 	Forget([]netip.Addr)
 	TakeClaims() []gossip.Claim
+	TakeMACs() []network.MAC
 	Changed() <-chan struct{}
 	Suspected() []string
 	SuspectedChanged() <-chan struct{}
