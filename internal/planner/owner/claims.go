@@ -104,7 +104,7 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 		}
 		a := p.address(c.Addr)
 		a.lapsed = a.lapsed && c.Node == a.claim.Node
-		a.claim = c
+		a.claim, a.outbid = c, true
 		p.cluster.HearOf(c.Node)
 		delete(p.resumed, c.Addr)
 		p.dirty[c.Addr] = struct{}{}

@@ -269,6 +269,40 @@ func TestOwnerInTheMajorityKeepsTheAddress(t *testing.T) {
 	}
 }
 
+// The minority n1 has announced the address of n2, so clients may use its MAC.
+func TestAddressIsAnnouncedAgainAfterARejectedClaim(t *testing.T) {
+	for _, c := range []struct {
+		name, self string
+		isAway     bool
+		received   []election.Claim
+		want       bool
+	}{
+		{"the owner rejects it", "n2", false, claimOf("n1", 4), true},
+		{"another node has rejected it for the owner", "n2", false, claimOf("n2", 7), true},
+		{"the stand-in rejects it", "n3", true, claimOf("n1", 4), true},
+		{"another node has rejected it for the stand-in", "n3", true, claimOf("n2", 7), true},
+		{"the node does not answer for the address", "n3", false, claimOf("n2", 7), false},
+		{"the claim stands", "n2", false, claimOf("n1", 5), false},
+	} {
+		s, n1, n2, n3 := threeNodes(t)
+		s.service("shop", anywhere(vip))
+		s.all(func(p *node) { p.SetClaims(claimOf("n2", 3), s.now) })
+		s.agree(t)
+		n2.Away, n1.Health.Draining = c.isAway, c.isAway
+		s.members(n1, n2, n3)
+		p := s.planners[c.self]
+		p.Plan(s.now)
+		p.SetClaims(c.received, s.now)
+		if got := p.Plan(s.now).Reclaimed; (len(got) > 0) != c.want {
+			t.Errorf("%s: %s announces %v again", c.name, c.self, got)
+		}
+		p.markAll()
+		if got := p.Plan(s.now).Reclaimed; len(got) > 0 {
+			t.Errorf("%s: the next Plan announces %v once more", c.name, got)
+		}
+	}
+}
+
 // n3 gets the claim of the minority n1 before the owner n2 does.
 func TestAnyNodeOfTheMajorityRejectsTheClaimOfAMinority(t *testing.T) {
 	for _, c := range []struct {

@@ -54,6 +54,7 @@ type address struct {
 
 	phase  phase
 	lapsed bool // it has been unused since it last had an owner, so claim.Checked is outdated
+	outbid bool // a claim has arrived since the last Decision that followed the claim
 
 	vacant   *vacancy         // nil if the address needs no new owner
 	question network.Question // to be answered by the link before this node claims the address; zero for none
@@ -140,7 +141,14 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 		c.New = Decision{Addr: a.addr}
 		p.release(a, now, out)
 	}
-	a.phase = p.nextPhase(a, c.New, hasTurn)
+	next := p.nextPhase(a, c.New, hasTurn)
+	if a.outbid && a.claim.Node == c.New.Owner {
+		a.outbid = false
+		if next == a.phase && next.answers() {
+			out.Reclaimed = append(out.Reclaimed, a.addr)
+		}
+	}
+	a.phase = next
 	a.lapsed = a.phase == unused && p.joined || a.lapsed && (c.New.Owner == "" || a.phase == probing)
 	c.New.Scope.Probe = a.phase == probing || a.phase == yielded
 	a.decision = c.New
@@ -212,9 +220,6 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 	}
 	if take {
 		c.Taken, c.From = why, a.claim.Node
-		if a.phase == owning {
-			out.Reclaimed = append(out.Reclaimed, a.addr)
-		}
 		if a.vacant != nil {
 			c.Opened = p.opens(a)
 		}

@@ -146,7 +146,7 @@ type Plan struct {
 
 	Suspects map[network.Neighbor]network.Suspect // to be asked for a sign of life on the link
 
-	// Reclaimed are the addresses that this node keeps although another one has claimed them, and so has announced them.
+	// Reclaimed are the addresses that this node goes on answering for, although another one has claimed and announced them meanwhile.
 	Reclaimed []netip.Addr
 
 	// Dead is true if a node that gossip has lost was found to be dead: it does not answer on the link.
