@@ -33,10 +33,9 @@ type record struct {
 	named  []*node // by the answers that could reach the clients in the last look
 	traced string  // the same, as last written to the trace
 
-	tenure           // of the last node that was named alone
-	former tenure    // the one before
-	seen   time.Time // when that node was last named
-	isNew  bool      // no node was named since the Service was created
+	tenure        // of the last node that was named alone
+	former tenure // the one before
+	isNew  bool   // no node was named since the Service was created
 
 	apart     map[*node]time.Time // when a node was last named by a frame that could not reach the clients
 	announced map[*node]time.Time // when an announcement last named it
@@ -53,6 +52,7 @@ type record struct {
 type tenure struct {
 	owner *node // or nil
 	since time.Time
+	seen  time.Time // when the owner was last named alone
 }
 
 func newRecord() record {

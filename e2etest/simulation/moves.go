@@ -34,10 +34,10 @@ func (s *service) movesWithoutCause() bool {
 	wasNew := s.isNew
 	hadItToo := to == s.former.owner && s.leaves[to].After(since) || s.apart[to].After(since)
 	isLeftOver := hadItToo && from != nil && !from.speaks() // of a hand-over or a split, because the owner's speaker has stopped
-	s.seen, s.isNew = time.Now(), false
 	if wasNew || from != to {
-		s.former, s.tenure = s.tenure, tenure{to, s.seen}
+		s.former, s.tenure = s.tenure, tenure{owner: to, since: time.Now()}
 	}
+	s.seen, s.isNew = time.Now(), false
 	if wasNew || from == to {
 		return false
 	}
