@@ -154,8 +154,9 @@ func (p *port) sendProbe(s subject, b []byte) {
 		neighbors = p.witnessesOfCheck(true, now)
 	} else if st, ok := p.addrs[s.addr]; ok {
 		// An owner that was paused or cut off leaves gossip time to say whether it still is the owner.
+		// A stand-in waits as long before it stops another node.
 		c := p.conflicts[s.addr]
-		takes = !st.standIn && (st.unchecked || c != nil && now.Sub(c.began) >= settleInterval)
+		takes = st.unchecked && !st.standIn || c != nil && now.Sub(c.began) >= settleInterval
 		p.checks.trialOf(s.addr, now).recordProbe(p.heardWitness(), now)
 		neighbors = p.witnessesOfCheck(len(p.inquiries) > 0, now)
 	}
