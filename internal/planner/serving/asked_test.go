@@ -164,6 +164,9 @@ func TestPathsAreThoseThatSearchesTake(t *testing.T) {
 	expect("n3 is in another rack", "[{{eth0 true} n2} {{mgmt0 true} n3}]")
 	p.Owner = func(netip.Addr) string { return "n2" }
 	expect("no requests arrive here", "[]")
+	p.SetUnattended(members[2:])
+	members = members[:2]
+	expect("n3 has no speaker, and may have lost its rules", "[{{mgmt0 true} n3}]")
 }
 
 func TestNodeThatHasSeenRewrittenPacketsIsStillAsked(t *testing.T) {
