@@ -164,11 +164,15 @@ func (q *queue) defend(addr netip.Addr, now time.Time) {
 	}
 }
 
-// retake announces an address as if it had just been taken over, unless its announcements are under way. A probe follows the next one.
+// retake announces an address as if it had just been taken over, unless its announcements are under way. Then the next one comes
+// soon, but not at once, or two nodes would fill the link. A probe follows it.
 func (q *queue) retake(addr netip.Addr, now time.Time) {
-	s := subject{addr: addr}
-	if e, ok := q.entries[s]; !ok || e.quiet || e.class == refresh {
+	s, soon := subject{addr: addr}, now.Add(2*probeInterval)
+	switch e, ok := q.entries[s]; {
+	case !ok || e.quiet || e.class == refresh:
 		q.add(addr, now)
+	case e.class == repeat && e.at.After(soon):
+		q.move(e, repeat, soon)
 	}
 	q.entries[s].reminders = 1
 }
