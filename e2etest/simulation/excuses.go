@@ -106,6 +106,11 @@ var limits = []*limit{
 	lateUplink,
 	lostProbes,
 	{
+		excuse.Limit{Name: "an announcement is lost", Most: time.Second, Page: "layer2.md",
+			Quote: "repetitions, or the neighbors' own requests, correct the MAC address"},
+		[]Rule{Stale}, func(s *service) bool { return time.Since(s.missed) <= time.Second },
+	},
+	{
 		excuse.Limit{Name: "hand-over", Most: time.Second, Page: "architecture.md",
 			Quote: "at most one announces an address, except for less than a second during a move"},
 		[]Rule{Double, Stale}, func(s *service) bool { return len(s.named) > 1 && s.isHandedOver() || s.hasRival() },

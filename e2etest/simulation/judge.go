@@ -44,6 +44,7 @@ type record struct {
 
 	served    time.Duration                     // when an answer last named a node that serves
 	podless   time.Time                         // when no pod last ran
+	missed    time.Time                         // when an announcement was last lost on its way to a client
 	disturbed time.Time                         // see noteChange
 	excused   map[Rule]map[*limit]time.Duration // for the rules that are violated now
 }
@@ -95,6 +96,15 @@ func (w *world) observe(from *port, frame []byte) {
 		s.named = append(s.named, named)
 	case w.nodeWith(network.MAC(frame)) == nil && isHeard && s.name == w.script.Stranger:
 		s.judgeForeign(from, isAnnouncement)
+	}
+}
+
+// noteLoss is called when a link that loses frames has lost one for a client.
+func (w *world) noteLoss(frame []byte) {
+	for _, s := range w.services {
+		if network.MAC(frame) == broadcast && parseARP(frame).SenderIP == s.addr {
+			s.missed = time.Now()
+		}
 	}
 }
 

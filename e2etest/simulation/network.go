@@ -119,11 +119,13 @@ func (p *port) transit(to *port) (takes time.Duration, arrives bool) {
 }
 
 // send calls arrive when a frame has reached another port. The frames of a port keep their order.
-func (p *port) send(to *port, arrive func()) {
-	if takes, arrives := p.transit(to); arrives {
+func (p *port) send(to *port, arrive func()) (arrives bool) {
+	takes, arrives := p.transit(to)
+	if arrives {
 		p.busy = max(p.busy+1, p.w.now()+takes)
 		p.w.after(p.busy-p.w.now(), arrive)
 	}
+	return arrives
 }
 
 func (p *port) request(addr netip.Addr) { p.sendARP(p.frame(arp.OperationRequest, broadcast, addr)) }
@@ -134,8 +136,11 @@ func (p *port) sendARP(frame []byte) {
 		p.lostProbes++ // until the answer arrives
 	}
 	for _, to := range p.w.ports {
-		if to != p && (destination == broadcast || destination == to.mac) {
-			p.send(to, func() { to.receiveARP(frame) })
+		if to == p || destination != broadcast && destination != to.mac {
+			continue
+		}
+		if arrives := p.send(to, func() { to.receiveARP(frame) }); !arrives && to.cache != nil && p.reaches(to) {
+			p.w.noteLoss(frame)
 		}
 	}
 }
