@@ -81,7 +81,7 @@ func (s *service) mayLeave(n *node) bool {
 func (s *service) mayGoTo(n *node) bool {
 	move := s.w.stepOn(n.name, "", script.Move)
 	return move != nil && move.Service == s.name ||
-		s.w.script.Option == script.Rebalance && n.has(script.Prefer) ||
+		s.w.script.Option == script.Rebalance && (n.has(script.Prefer) || n.seemsPreferred()) ||
 		s.wouldBalance(n)
 }
 

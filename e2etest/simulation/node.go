@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/e2etest/simulation/script"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/layer2"
@@ -81,13 +82,16 @@ func (n *node) takesPart() bool { return n.speaks() && n.process.isReady() }
 
 // seemsDrained reports whether a speaker last read that the node is cordoned or drained.
 func (n *node) seemsDrained() bool {
-	return slices.ContainsFunc(n.w.nodes, func(o *node) bool {
-		if o.process == nil {
-			return false
-		}
-		read := o.process.api.nodes[n.name]
-		return read.Cordoned || read.Draining
-	})
+	return n.seems(func(read cluster.Node) bool { return read.Cordoned || read.Draining })
+}
+
+func (n *node) seemsPreferred() bool {
+	return n.seems(func(read cluster.Node) bool { return read.Labels["preferred"] == "true" })
+}
+
+// seems reports whether something is true of the Node as any speaker has last read it.
+func (n *node) seems(is func(cluster.Node) bool) bool {
+	return slices.ContainsFunc(n.w.nodes, func(o *node) bool { return o.process != nil && is(o.process.api.nodes[n.name]) })
 }
 
 // reconcile starts, stops, pauses and informs the speaker, as the steps in force demand.
