@@ -228,7 +228,7 @@ func (s *service) meetsClaim(t tenure) bool {
 		meetsOnLink := time.Since(s.apart[n]) <= aftermath
 		hasHealed := n != t.owner && t.seen.Sub(gap.last) <= aftermath && (meetsOnLink || t.owner.internal.reaches(n.internal))
 		wasInDoubt := gap.beganBy(t.owner.doubtful) || gap.beganBy(t.owner.joined)
-		wasTaken := slices.ContainsFunc([]time.Time{t.since, t.owner.joined, t.owner.offline, s.apart[n]}, gap.beganBy)
+		wasTaken := slices.ContainsFunc([]time.Time{t.since, t.owner.joined, t.owner.offline, s.apart[n], s.announced[n]}, gap.beganBy)
 		return hasHealed && wasInDoubt && wasTaken
 	})
 }
