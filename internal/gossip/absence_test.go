@@ -400,7 +400,9 @@ func TestProbeOfAnEarlierSuspicionDoesNotCount(t *testing.T) {
 		r.handleMessage(message(heartbeat{node: "n2", instance: 1, count: 1}.section()))
 
 		nodeDown.Store(true)
-		memberLeaves(r, "n2")
+		r.mu.Lock()
+		r.membership.lose("n2")
+		r.mu.Unlock()
 		synctest.Wait()
 		if ms := r.Members(); len(ms) != 0 {
 			t.Errorf("the member keeps its addresses: %+v", ms)

@@ -30,7 +30,8 @@ import (
 // is among them. No single lost packet changes that, because the monitors are asked again.
 //
 // Memberlist detects the failure some seconds later and forgets the member. Until then, a heartbeat is requested from
-// the lost member in each interval, and the member is alive again as soon as it answers.
+// the lost member in each interval, and the member is alive again as soon as it answers. If memberlist is first, its
+// verdict counts as a report.
 
 const (
 	// watcherCount is how many members receive the heartbeats of each one. With two, a failure is detected even if one
@@ -71,7 +72,7 @@ type detector struct {
 	instance uint32 // and the run of its process
 	joined   bool   // this member is in the ring
 	tuning   tuning
-	peers    map[string]*liveness // all other members that memberlist considers alive
+	peers    map[string]*liveness // all other members that are alive, or that memberlist considers so
 	watchers []memberlist.Address // members that receive this one's heartbeats
 	nextBeat time.Time            // when the next one is due
 	sent     uint32               // number of heartbeats sent
@@ -107,6 +108,8 @@ type liveness struct {
 	due        time.Time // when a heartbeat is requested if none has arrived
 	asked      int       // how often a heartbeat was requested before the first request counted as unanswered
 	unanswered int       // requests in a row without an answer
+	streamed   bool      // while it was suspected, a heartbeat came by TCP. It has not answered directly since
+	unlisted   bool      // memberlist considers it dead, and will not report that again
 	lost       *record   // the member's record when it was lost; nil if it is not lost
 }
 
@@ -237,16 +240,28 @@ func (d *detector) suspect(node string, now time.Time) (news bool) {
 	return true
 }
 
-// lose marks a member as lost.
+// setUnlisted records whether memberlist considers a member dead.
+func (d *detector) setUnlisted(node string, unlisted bool) {
+	if p := d.peers[node]; p != nil {
+		p.unlisted = unlisted
+	}
+}
+
+// lose marks a member as lost, or forgets it if memberlist already has.
 func (d *detector) lose(m record) {
 	p := d.peers[m.Node]
+	if p.unlisted {
+		d.forget(m.Node)
+		return
+	}
 	p.unanswered, p.lost = 0, &m
 	d.setInOrder(p, false)
 	d.monitor(p)
 }
 
 // receive returns the sender of a heartbeat. It returns nil if the heartbeat must be ignored, because it is from
-// another run of the member's process, very late, or replayed.
+// another run of the member's process, very late, or replayed. The first one that comes from a suspected member by TCP is
+// ignored too: a kernel goes on sending what a speaker wrote before it crashed.
 func (d *detector) receive(h heartbeat) *liveness {
 	p := d.peers[h.node]
 	if p == nil || h.instance != p.instance {
@@ -261,6 +276,10 @@ func (d *detector) receive(h heartbeat) *liveness {
 		return nil
 	}
 	p.received |= bit
+	if h.flags&flagStream != 0 && p.suspected() && !p.streamed {
+		p.streamed = true
+		return nil
+	}
 	switch {
 	case h.flags&flagLost != 0:
 		p.deaf++
@@ -278,6 +297,7 @@ func (d *detector) markAlive(p *liveness, now time.Time, secondhand bool) (retur
 	if secondhand && p.suspected() {
 		p.due = now.Add(secondHand)
 	}
+	p.streamed = p.streamed && secondhand
 	unanswered := p.unanswered
 	returned, p.unanswered, p.asked, p.lost = p.lost, 0, 0, nil
 	if unanswered > 0 {

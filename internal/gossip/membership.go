@@ -32,8 +32,12 @@ type membership struct {
 }
 
 func (s *membership) NotifyJoin(n *memberlist.Node) {
+	s.mu.Lock()
+	s.detector.setUnlisted(n.Name, false)
+	_, stayed := s.members[n.Name]
+	s.mu.Unlock()
 	s.NotifyUpdate(n)
-	if n.Name != s.cfg.Node {
+	if n.Name != s.cfg.Node && !stayed {
 		level.Info(s.logger).Log("msg", "member joined", "peer", n.Name, "addr", n.Address())
 	}
 }
@@ -70,10 +74,19 @@ func (s *membership) NotifyUpdate(n *memberlist.Node) {
 	s.count()
 }
 
+// NotifyLeave only suspects a member that sends heartbeats and has not said that it stops. Memberlist believes any member
+// that calls it dead, also one that was cut off itself and has just returned.
 func (s *membership) NotifyLeave(n *memberlist.Node) {
 	idle.Notify(s.broadcasts)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	m, alive := s.members[n.Name]
+	stops := n.Name == s.cfg.Node || m.Health.Draining || m.Health.Restarting
+	if alive && !stops && m.protocol >= speaksHeartbeats {
+		s.detector.setUnlisted(n.Name, true)
+		s.suspect(n.Name)
+		return
+	}
 	s.detector.forget(n.Name)
 	s.lose(n.Name)
 }
@@ -168,10 +181,11 @@ func (s *membership) due(now time.Time) (out []outgoing) {
 	}
 	requests := map[byte][]memberlist.Address{} // by flags
 	for _, to := range ask {
-		flags, p := byte(flagAnswer), s.detector.peers[to.Name]
-		if p.lost != nil {
+		flags := byte(flagAnswer)
+		switch p := s.detector.peers[to.Name]; {
+		case p == nil || p.lost != nil:
 			flags |= flagLost
-		} else if p.unanswered > 1 {
+		case p.unanswered > 1:
 			out = append(out, outgoing{message(section{sectionSuspect, []byte(to.Name)}), s.monitorAddresses(to.Name)})
 		}
 		requests[flags] = append(requests[flags], to)
@@ -277,14 +291,18 @@ func (s *membership) sections() []section {
 	out := []section{s.detector.heartbeat(s.digest(), flagStream)}
 	for _, p := range s.detector.monitored {
 		if p.lost != nil {
-			out = append(out, section{sectionLost, append(binary.BigEndian.AppendUint32(nil, p.lost.instance), p.lost.Node...)})
+			out = append(out, lostSection(*p.lost))
 		}
 	}
 	return out
 }
 
-// handleLost processes a report that a member does not answer another one. A member that is joining accepts it. Other
-// members check it with requests of their own.
+func lostSection(m record) section {
+	return section{sectionLost, append(binary.BigEndian.AppendUint32(nil, m.instance), m.Node...)}
+}
+
+// handleLost processes a report that a member does not answer another one. A member that is starting accepts it. Other
+// members check it with requests of their own: the sender may have been cut off itself.
 func (s *membership) handleLost(b []byte) error {
 	rest := reader{b: b}
 	instance := uint32(rest.uint(4))
@@ -296,7 +314,7 @@ func (s *membership) handleLost(b []byte) error {
 	m, alive := s.members[string(rest.b)]
 	switch {
 	case !alive || m.instance != instance:
-	case s.notReady != nil && m.Node != s.cfg.Node:
+	case !s.wasReady && m.Node != s.cfg.Node:
 		s.detector.lose(m)
 		s.remove(m)
 	default:
