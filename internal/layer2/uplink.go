@@ -26,13 +26,15 @@ func (u *uplink) setGateway(addr netip.Addr) {
 	}
 }
 
-// setRouted replaces the peers that hear their gateway.
+// setRouted replaces the peers that hear their gateway. A new one ends a failure of the uplink only by an answer.
 func (u *uplink) setRouted(peers []host) {
-	before := u.routed
+	before, hasFailed := u.routed, u.state() == network.LinkIsland
 	u.routed = slices.Clone(peers[:min(len(peers), maxNeighbors)])
 	for i, h := range u.routed {
 		if at := slices.IndexFunc(before, func(o host) bool { return o.mac == h.mac && o.addr == h.addr }); at >= 0 {
 			u.routed[i] = before[at]
+		} else if hasFailed {
+			u.routed[i].missed = unanswered
 		}
 	}
 }

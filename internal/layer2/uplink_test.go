@@ -43,3 +43,27 @@ func TestUplinkHasFailedOnlyIfNodesBeyondItAreSilentToo(t *testing.T) {
 		}
 	}
 }
+
+func TestNewPeerEndsAFailureOfTheUplinkOnlyByAnAnswer(t *testing.T) {
+	peer := host{addr: netip.MustParseAddr("192.0.2.12"), mac: MAC{2, 12}}
+	newcomer := host{addr: netip.MustParseAddr("192.0.2.13"), mac: MAC{2, 13}}
+	var u uplink
+	u.setGateway(netip.MustParseAddr("192.0.2.1"))
+	u.setRouted([]host{peer})
+	now := time.Now()
+	for range 2 * unanswered {
+		now = now.Add(askEvery)
+		u.next(now, 2, false)
+	}
+	u.setRouted([]host{peer, newcomer})
+	if got := u.state(); got != network.LinkIsland {
+		t.Errorf("before the new peer has answered, the state is %v, want %v", got, network.LinkIsland)
+	}
+	if asked := u.next(now.Add(askEvery), 2, false); !slices.ContainsFunc(asked, func(h host) bool { return h.mac == newcomer.mac }) {
+		t.Errorf("the new peer is not among the hosts that are asked: %v", asked)
+	}
+	u.hear(message{from: newcomer.mac, claimed: newcomer.addr}, now.Add(askEvery+time.Millisecond))
+	if got := u.state(); got != network.LinkWorks {
+		t.Errorf("after its answer, the state is %v, want %v", got, network.LinkWorks)
+	}
+}
