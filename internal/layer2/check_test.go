@@ -74,3 +74,23 @@ func TestAddressIsCheckedOnALinkWithASlowGateway(t *testing.T) {
 		return a.Answers()[orphan].Free
 	})
 }
+
+// A caller that sets addresses after each change must come to rest.
+func TestSettingTheSameAddressesSignalsNoChange(t *testing.T) {
+	dual(t)
+	a := startWith(t, Config{NoProbes: true})
+	usesInterface(t, a, "lan0", true)
+	a.Set(fresh("192.0.2.100"))
+	wait.For(t, "no change is signaled", func() bool {
+		a.Set(fresh("192.0.2.100"))
+		select {
+		case <-a.Changed():
+			return false
+		default:
+			return true
+		}
+	})
+	if free := a.TakeChecked(); !slices.Equal(free, addrs("192.0.2.100")) {
+		t.Errorf("%v counts as free, want the address", free)
+	}
+}

@@ -219,10 +219,11 @@ func (p *port) update(add []placement, remove []netip.Addr) {
 		delete(p.conflicts, addr)
 		p.queue.remove(subject{addr: addr})
 	}
+	freeBefore := len(p.checks.free)
 	for _, a := range add {
 		p.add(a.addr, a.state)
 	}
-	changed = changed || len(p.checks.free) > 0
+	changed = changed || len(p.checks.free) > freeBefore
 	p.mu.Unlock()
 	if changed {
 		p.hooks.changed()

@@ -68,7 +68,6 @@ func (l *Loop) awaitStandIn() {
 	for ctx.Err() == nil {
 		if len(l.announcer.Interfaces()) < len(l.published.links.given) {
 			l.announcer.Set(nil) // the addresses may move, and would be announced again when the interface returns
-			<-ctx.Done()         // Set may signal a change itself
 		}
 		select {
 		case <-ctx.Done():
