@@ -343,25 +343,30 @@ func TestMajorityTakesAnAddressBackFromALostPeer(t *testing.T) {
 }
 
 // A host that boots probes for the address that it has used before.
-func TestMinorityYieldsToAnUnknownRivalOnlyIfItMayBeANode(t *testing.T) {
+func TestMinorityYieldsToAnUnknownHostOnlyIfItMayBeANode(t *testing.T) {
 	const vip, fence = "192.0.2.100", "192.0.2.200"
 	n, a := startOnLink(t)
 	w := n.tap("lan0")
 	a.SetPeers(nil)
 	a.SetMinority(true)
 	a.Set(onSubnet(vip, fence))
-	answersAfterProbe := func() int {
-		w.claim(vip, strange)
-		w.send(probe(nil, hw(strange), netip.MustParseAddr(vip)))
+	ofSpeaker := probe(nil, hw(strange), netip.MustParseAddr(vip))
+	for _, c := range []struct {
+		story   string
+		unmet   bool
+		probe   []byte
+		answers int
+	}{
+		{"it knows all nodes, and a speaker of another cluster probes", false, ofSpeaker, 1},
+		{"it has never met one node, and an ordinary host probes", true, ofSpeaker[:arpFrameLen], 1},
+		{"it has never met one node, and a speaker probes", true, ofSpeaker, 0},
+	} {
+		a.SetUnmet(c.unmet)
+		w.send(c.probe)
 		w.askARP("192.0.2.2", vip, ethernet.Broadcast)
-		return w.answersBefore(fence, vip)
-	}
-	if got := answersAfterProbe(); got != 1 {
-		t.Errorf("it knows all nodes, and answered %d times, want 1", got)
-	}
-	a.SetUnmet(true)
-	if got := answersAfterProbe(); got != 0 {
-		t.Errorf("it has never met one node, and answered %d times, want 0", got)
+		if got := w.answersBefore(fence, vip); got != c.answers {
+			t.Errorf("%s: it has answered %d times, want %d", c.story, got, c.answers)
+		}
 	}
 }
 

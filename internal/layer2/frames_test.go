@@ -210,7 +210,7 @@ func TestAnotherImplementationParsesNDPFrames(t *testing.T) {
 		{"an answer to duplicate address detection", answer(nil, hw(ourMAC), hw(ourMAC), dad), allNodesMAC[:], addr, allNodes,
 			&ndp.NeighborAdvertisement{Override: true, TargetAddress: addr, Options: target(ourMAC)}},
 		{"a probe", probe(nil, hw(ourMAC), addr), groupOf[:], netip.IPv6Unspecified(), solicitedNode(addr),
-			&ndp.NeighborSolicitation{TargetAddress: addr}},
+			&ndp.NeighborSolicitation{TargetAddress: addr, Options: []ndp.Option{&ndp.RawOption{Type: 14, Length: 1, Value: []byte("herald")}}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			want, err := ndp.MarshalMessageChecksum(tc.want, tc.from, tc.to)
@@ -226,6 +226,27 @@ func TestAnotherImplementationParsesNDPFrames(t *testing.T) {
 				t.Errorf("the Ethernet header is %x, want %x", got, want)
 			}
 		})
+	}
+}
+
+func TestProbesOfSpeakersDifferFromOthers(t *testing.T) {
+	four, six := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
+	padded := func(frame []byte) []byte { return append(frame, make([]byte, 60-len(frame))...) }
+	group := solicitedNode(six)
+	ofLinux := appendNDP(nil, groupMAC(group), hw(strange), netip.IPv6Unspecified(), group, neighborSolicitation, 0, six, nonceOption, [6]byte{1, 2, 3, 4, 5, 6})
+	for _, c := range []struct {
+		name      string
+		frame     []byte
+		bySpeaker bool
+	}{
+		{"ARP", padded(probe(nil, hw(strange), four)), true},
+		{"ARP of another host", padded(probe(nil, hw(strange), four)[:arpFrameLen]), false},
+		{"NDP", probe(nil, hw(strange), six), true},
+		{"NDP with another nonce", ofLinux, false},
+	} {
+		if m, ok := parse(c.frame); !ok || !m.probe || m.bySpeaker != c.bySpeaker {
+			t.Errorf("%s: got %+v, %t, want a probe with bySpeaker %t", c.name, m, ok, c.bySpeaker)
+		}
 	}
 }
 

@@ -19,6 +19,7 @@ const (
 
 	sourceLinkLayerOption = 1
 	targetLinkLayerOption = 2
+	nonceOption           = 14
 
 	naSolicited = 1 << 30
 	naOverride  = 1 << 29
@@ -27,7 +28,7 @@ const (
 	ipv6HeaderLen  = 40
 	ndpOff         = ipv6Off + ipv6HeaderLen
 	ndpBodyLen     = 24 // type, code, checksum, flags, target
-	linkOptionLen  = 8
+	optionLen      = 8
 	ndpFrameLen    = ndpOff + ndpBodyLen // without options
 	maxEthernetLen = 14 + 1500           // the longest frame on Ethernet
 )
@@ -78,11 +79,15 @@ func parseNDP(frame []byte) (m message, ok bool) {
 	} else {
 		option = sourceLinkLayerOption
 		m.requested, m.probe = target, sender.IsUnspecified()
-		if !m.probe {
+		if m.probe {
+			nonce, _ := findOption(body[ndpBodyLen:], nonceOption)
+			m.bySpeaker = nonce == speakerMark
+		} else {
 			m.claimed = sender
 		}
 	}
-	mac, ok := linkLayerAddress(body[ndpBodyLen:], option)
+	value, ok := findOption(body[ndpBodyLen:], option)
+	mac := MAC(value)
 	if !ok || m.probe && (to != solicitedNode(target) || mac != MAC{}) {
 		return m, false
 	}
@@ -93,23 +98,23 @@ func parseNDP(frame []byte) (m message, ok bool) {
 	return m, mac.IsUnicast()
 }
 
-// linkLayerAddress returns the address in the option of the wanted type, or the zero address if there is none. ok is
-// false if the options are malformed.
-func linkLayerAddress(options []byte, wanted byte) (a MAC, ok bool) {
+// findOption returns the first six bytes of the option of the wanted type, or zeros if there is none. ok is false if the
+// options are malformed.
+func findOption(options []byte, wanted byte) (value [6]byte, ok bool) {
 	for len(options) > 0 {
-		if len(options) < linkOptionLen {
-			return a, false
+		if len(options) < optionLen {
+			return value, false
 		}
 		n := int(options[1]) * 8
 		if n == 0 || n > len(options) {
-			return a, false
+			return value, false
 		}
 		if options[0] == wanted {
-			a = MAC(options[2:])
+			value = [6]byte(options[2:])
 		}
 		options = options[n:]
 	}
-	return a, true
+	return value, true
 }
 
 // unsolicitedNA appends an advertisement to all nodes (RFC 4861, section 7.2.6). Like all of our advertisements, it
@@ -120,11 +125,11 @@ func unsolicitedNA(b []byte, source, mac MAC, addr netip.Addr) []byte {
 	return appendNDP(b, allNodesMAC, source, addr, allNodes, neighborAdvertisement, naOverride, addr, targetLinkLayerOption, mac)
 }
 
-// appendNDP appends a frame to b, with a link-layer address option unless option is 0.
-func appendNDP(b []byte, toMAC, source MAC, from, to netip.Addr, kind byte, flags uint32, target netip.Addr, option byte, linkAddr MAC) []byte {
+// appendNDP appends a frame to b, with one option unless option is 0.
+func appendNDP(b []byte, toMAC, source MAC, from, to netip.Addr, kind byte, flags uint32, target netip.Addr, option byte, value [6]byte) []byte {
 	length := ndpBodyLen
 	if option != 0 {
-		length += linkOptionLen
+		length += optionLen
 	}
 	b = append(b, toMAC[:]...)
 	b = append(b, source[:]...)
@@ -138,8 +143,8 @@ func appendNDP(b []byte, toMAC, source MAC, from, to netip.Addr, kind byte, flag
 	b = binary.BigEndian.AppendUint32(b, flags)
 	b = append(b, a[:]...)
 	if option != 0 {
-		b = append(b, option, linkOptionLen/8)
-		b = append(b, linkAddr[:]...)
+		b = append(b, option, optionLen/8)
+		b = append(b, value[:]...)
 	}
 	body := b[header+ipv6HeaderLen:]
 	// The addresses, the length and the protocol are the pseudo-header (RFC 4443, section 2.3).

@@ -30,7 +30,7 @@ func protocolOf(addr netip.Addr) protocol {
 // program returns the kernel filter for the addresses of a cover.
 func (p protocol) program(c *sockets.AddressFilter) []bpf.Instruction {
 	if p == protocolARP {
-		return c.Program(arpPrologue, arpFields, arpFrameLen)
+		return c.Program(arpPrologue, arpFields, arpFrameLen+uint32(len(speakerMark)))
 	}
 	return c.Program(ndpPrologue, ndpFields, maxEthernetLen)
 }
@@ -57,6 +57,7 @@ type message struct {
 	claimed     netip.Addr // the address that is at from, or invalid
 	requested   netip.Addr // the address whose MAC is requested, or invalid
 	probe       bool       // the sender wants to use the requested address (RFC 5227, section 2.1.1; RFC 4862, section 5.4)
+	bySpeaker   bool       // the probe has the speakerMark
 	unsolicited bool       // it announces the claimed address
 }
 
@@ -94,14 +95,18 @@ func announcement(b []byte, mac MAC, addr netip.Addr, n int) []byte {
 	return appendARP(b, broadcast, mac, arpReply, mac, addr, mac, addr)
 }
 
+// speakerMark tells the probes of speakers from those of other hosts if the sender's MAC is unknown. It is the padding of an
+// ARP probe, and the nonce of a solicitation (RFC 7527, section 4.1).
+var speakerMark = [6]byte([]byte("herald"))
+
 // probe appends a request that does not change the receivers' neighbor tables (RFC 5227, section 2.1.1; RFC 4862,
 // section 5.4.2).
 func probe(b []byte, mac MAC, addr netip.Addr) []byte {
 	if addr.Is4() {
-		return appendARP(b, broadcast, mac, arpRequest, mac, netip.IPv4Unspecified(), MAC{}, addr)
+		return append(appendARP(b, broadcast, mac, arpRequest, mac, netip.IPv4Unspecified(), MAC{}, addr), speakerMark[:]...)
 	}
 	group := solicitedNode(addr)
-	return appendNDP(b, groupMAC(group), mac, netip.IPv6Unspecified(), group, neighborSolicitation, 0, addr, 0, MAC{})
+	return appendNDP(b, groupMAC(group), mac, netip.IPv6Unspecified(), group, neighborSolicitation, 0, addr, nonceOption, speakerMark)
 }
 
 // request appends an ordinary request for an address, sent from an address of this node. It goes to a single host, or to

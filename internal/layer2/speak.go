@@ -8,7 +8,7 @@ import (
 )
 
 // maxFrameLen is the length of the longest frame that we send.
-const maxFrameLen = ndpFrameLen + linkOptionLen
+const maxFrameLen = ndpFrameLen + optionLen
 
 // send sends what the queue returns until ctx is done.
 func (p *port) send(ctx context.Context) {
@@ -228,15 +228,14 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 	}
 	addr := m.claimed
 	if st, ok := p.addrs[m.requested]; ok {
-		c := p.conflicts[m.requested]
-		defendsLikeANode := c != nil && c.mac == m.from && p.node.mayBeUnmet(sender)
+		isNode := sender == peer || m.bySpeaker && p.node.mayBeUnmet(sender)
 		switch {
-		case m.probe && (sender == peer || defendsLikeANode) && p.node.minority.Load():
+		case m.probe && isNode && p.node.minority.Load():
 			// The peer takes the address over. It sees a majority: otherwise, it would send an ordinary request.
 			addr, begins = m.requested, p.yield(m.requested, m.from, sender, now)
 		case !st.probing:
 			mac, answer = st.mac, true
-			if c != nil && c.isGivenUpBy(m) {
+			if c := p.conflicts[m.requested]; c != nil && c.isGivenUpBy(m) {
 				over = p.endConflict(m.requested)
 			}
 		case m.probe && sender == outsider:
