@@ -30,6 +30,8 @@ type Absentee struct {
 	Answers netip.Addr // an address for which the node still answers on the link; the zero Addr if none is known
 	Silent  bool       // the node does not answer for its own address on the link
 	parted  bool       // it may be alive: this node was cut off from the majority too, or has heard of it since
+
+	returned Moment
 }
 
 // LastKnown returns a node as it is in gossip, or as it was when it was lost.

@@ -44,8 +44,9 @@ func (s *State) SetMembers(members []network.Member) {
 		if m.Node == s.Self {
 			s.setLinks(m.Health.Interfaces)
 		}
-		if m.Offers() {
+		if g := s.Gone[m.Node]; g != nil && m.Offers() {
 			delete(s.Gone, m.Node)
+			s.Back[m.Node], g.returned.now = g, true
 		}
 	}
 	if len(there) < len(s.Members) {
@@ -180,6 +181,11 @@ func (s *State) SpeaksFor(node string) bool {
 func (s *State) updateView(now time.Time) {
 	for _, m := range []*Moment{&s.Arrived, &s.Offered, &s.appeared, &s.Lost, &s.Linked, &s.slept} {
 		m.update(now)
+	}
+	for node, g := range s.Back {
+		if g.returned.update(now); !now.Before(g.returned.At.Add(Settling)) {
+			delete(s.Back, node)
+		}
 	}
 	if len(s.changes.Nodes) > 0 {
 		for _, g := range s.Gone {

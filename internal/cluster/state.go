@@ -26,6 +26,7 @@ type State struct {
 	Nodes   map[string]Node
 	Members map[string]network.Member // of the gossip ring, by node
 	Gone    map[string]*Absentee      // nodes that the ring has lost
+	Back    map[string]*Absentee      // nodes that it had lost, for Settling after their return
 	Links   []network.Interface       // of this node, by name; also those without carrier, because packets arrive as soon as it is back
 
 	Steady   bool            // this node has seen the majority for PartingTime: a member that it loses now is lost to all
@@ -56,6 +57,7 @@ func New(self string) *State {
 		Nodes:       map[string]Node{},
 		Members:     map[string]network.Member{},
 		Gone:        map[string]*Absentee{},
+		Back:        map[string]*Absentee{},
 		changes:     newChanges(),
 		electorates: map[string]*Electorate{},
 	}

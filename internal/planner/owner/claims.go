@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -119,16 +120,23 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 
 // isContested reports whether a node that could not know better has claimed an address from its owner since the last Decision: it
 // is in a minority, or took the address for a new one. If it has found it free, only a steady majority knows better.
-func (a *address) isContested(s *cluster.State) bool {
-	isMistaken := a.claim.Weak() || a.phase == owning && a.claim.First() && (!a.claim.Checked || s.Steady)
+func (a *address) isContested(s *cluster.State, now time.Time) bool {
+	isMistaken := a.claim.Weak() || wasInMinority(s, a.claim.Node, now) || a.phase == owning && a.claim.First() && (!a.claim.Checked || s.Steady)
 	return isMistaken && !a.claim.Last() && a.decision.Owner != "" && a.decision.Owner != a.claim.Node
+}
+
+// wasInMinority reports whether a node is missing or has just returned, while this one has had the majority since it lost it. Such a
+// node may have believed in a majority of its own, and have stopped before it knew better.
+func wasInMinority(s *cluster.State, node string, now time.Time) bool {
+	g := cmp.Or(s.Gone[node], s.Back[node])
+	return g != nil && s.Steady && s.Reunited.Before(g.Lost.At) && !now.Before(g.Lost.At.Add(cluster.PartingTime))
 }
 
 // keeper returns the owner of a contested address if it has served all along and can keep the address, and else "". Claims are
 // not forwarded, so the first node of the majority that learns of the minority's claim must reject it.
 func (p *Planner) keeper(a *address, now time.Time) string {
 	owner := a.decision.Owner
-	if !a.isContested(p.cluster) || !p.cluster.OnGreaterSide() || now.Before(p.cluster.LinkSettled()) {
+	if !a.isContested(p.cluster, now) || !p.cluster.OnGreaterSide() || now.Before(p.cluster.LinkSettled()) {
 		return ""
 	}
 	hasServed := a.phase == owning
@@ -203,7 +211,7 @@ func (a *address) isSilentOn(node string) bool {
 // claimFor claims an address for this node, and returns the claim.
 func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) election.Claim {
 	known := a.claim
-	a.claim = p.nextClaim(a, p.self)
+	a.claim = p.nextClaim(a, p.self, now)
 	if _, resumed := p.resumed[a.addr]; !resumed && a.decision.Owner != p.self {
 		a.placement.loose = why != election.Requested
 	}
@@ -225,9 +233,9 @@ func (p *Planner) claimFor(a *address, why election.Reason, now time.Time) elect
 }
 
 // nextClaim returns the claim that gives an address to a node.
-func (p *Planner) nextClaim(a *address, node string) election.Claim {
+func (p *Planner) nextClaim(a *address, node string, now time.Time) election.Claim {
 	unheard := p.unheard // a node that is cut off loses others one by one
-	if a.isContested(p.cluster) && node == a.decision.Owner {
+	if a.isContested(p.cluster, now) && node == a.decision.Owner {
 		unheard = nil // the other side has just passed on its own suspicions, and would contest a weak claim in turn
 	}
 	next := a.claim.Next(node, p.cluster.OnGreaterSide(unheard...))

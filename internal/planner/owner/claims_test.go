@@ -392,6 +392,45 @@ func TestMinorityWeakensTheClaimOfAnHeirWhoseSpeakerHasStopped(t *testing.T) {
 	}
 }
 
+// The claim of n1 is not weak: n1 has stopped before it knew that it was cut off.
+func TestOwnerWithTheMajorityRejectsTheClaimOfANodeThatWasMissing(t *testing.T) {
+	for _, c := range []struct {
+		story         string
+		missing, back time.Duration // how long n1 was missing, and how long it has been back
+		isAlone       bool          // n2 had lost n3 too
+		want          string
+	}{
+		{"it is still missing", time.Minute, 0, false, "n2"},
+		{"it has just returned", time.Minute, time.Millisecond, false, "n2"},
+		{"it has returned before", time.Minute, cluster.NewsTime, false, "n1"},
+		{"it was missing so briefly that the owner may have been cut off", 200 * time.Millisecond, time.Millisecond, false, "n1"},
+		{"the owner was cut off", time.Minute, time.Millisecond, true, "n1"},
+	} {
+		s, n1, n2, n3 := threeNodes(t)
+		s.service("shop", anywhere(vip))
+		s.all(func(p *node) { p.SetClaims(claimOf("n2", 3), s.now) })
+		s.agree(t)
+		p, now := s.planners["n2"], s.now.Add(time.Minute)
+		seesFor := func(d time.Duration, members ...network.Member) {
+			p.SetMembers(members)
+			p.Plan(now)
+			now = now.Add(d)
+		}
+		if c.isAlone {
+			seesFor(c.missing, n2)
+		}
+		seesFor(c.missing, n2, n3)
+		if c.back > 0 {
+			seesFor(c.back, n1, n2, n3)
+		}
+		p.SetClaims(claimOf("n1", 5), now)
+		p.Plan(now)
+		if got := p.claim(vipAddr).Node; got != c.want {
+			t.Errorf("%s: the claim is for %s, want %s", c.story, got, c.want)
+		}
+	}
+}
+
 func TestInvalidClaimsAreIgnored(t *testing.T) {
 	for name, claims := range map[string][]election.Claim{
 		"of a node that is no member":    claimOf("n9", 99),

@@ -153,7 +153,7 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 	a.lapsed = a.phase == unused && p.joined || a.lapsed && (c.New.Owner == "" || a.phase == probing)
 	c.New.Scope.Probe = a.phase == probing || a.phase == yielded
 	a.decision = c.New
-	p.updateChecked(a, out)
+	p.updateChecked(a, now, out)
 	if a.phase == asking {
 		p.doubting[a] = struct{}{}
 	}
@@ -186,13 +186,13 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 		to = successor // it may be no witness itself
 	}
 	if to != "" && to != p.self && p.joined {
-		a.claim, a.dispute = p.nextClaim(a, to), nil
+		a.claim, a.dispute = p.nextClaim(a, to, now), nil
 		out.Claims = append(out.Claims, a.claim)
 		p.judge(a, now)
 		p.updateVacancy(a, now)
 	}
 	if a.hasMisjudgedMajority(p.cluster, now) {
-		a.claim = p.nextClaim(a, a.claim.Node)
+		a.claim = p.nextClaim(a, a.claim.Node, now)
 		out.Claims = append(out.Claims, a.claim)
 	}
 	f := p.fieldOf(a)

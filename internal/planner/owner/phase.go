@@ -2,6 +2,7 @@ package owner
 
 import (
 	"net/netip"
+	"time"
 
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/network"
@@ -84,14 +85,14 @@ func (p *Planner) readChecks(free []netip.Addr, conflicts []network.Conflict) {
 }
 
 // updateChecked makes the claim say whether this node has found the address free.
-func (p *Planner) updateChecked(a *address, out *Plan) {
+func (p *Planner) updateChecked(a *address, now time.Time, out *Plan) {
 	switch {
 	case a.claim.Node != a.decision.Owner || !p.joined || a.claim.Last():
 	case a.phase.answers() && !a.claim.Checked:
 		a.claim.Checked = true
 		out.Claims = append(out.Claims, a.claim)
 	case a.phase == yielded && a.claim.Checked && a.claim.Node == p.self:
-		a.claim = p.nextClaim(a, p.self)
+		a.claim = p.nextClaim(a, p.self, now)
 		out.Claims = append(out.Claims, a.claim)
 	}
 }
