@@ -58,11 +58,11 @@ func (p *Planner) resumes(a *address) bool {
 }
 
 // turn returns how many heirs have not claimed an address in their time, or -1 if the time of the first one has not begun.
-// next is when the turn after it begins.
+// next is when the turn after it begins. The turns begin again when a member arrives, because it has counted its own.
 func (p *Planner) turn(a *address, now time.Time) (turn int, next time.Time) {
 	opens := p.opens(a)
 	first, others := p.patienceFor(a)
-	switch second := latest(opens, a.vacant.firstSince).Add(first); {
+	switch second := latest(opens, a.vacant.firstSince, p.cluster.Arrived.At).Add(first); {
 	case now.Before(opens):
 		return -1, opens
 	case now.Before(second):
