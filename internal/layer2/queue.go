@@ -194,13 +194,14 @@ func (q *queue) refreshAt(e *entry, at time.Time) {
 	}
 }
 
-// remind announces all addresses in the near future, in two rounds. The first one updates the neighbors as fast as the
-// rate limit allows. The second one has probes, which make a node that gossip still lacks give its addresses up.
+// remind announces all addresses in the near future, in three rounds. The first one updates the neighbors as fast as the
+// rate limit allows. The second one has probes, which make a node that gossip still lacks give its addresses up. The third one
+// follows a second later, because a link that has just returned may lose the others.
 func (q *queue) remind(now time.Time) {
 	at := now.Add(q.jitter(settleInterval)) // by then, a member that has returned knows the owners
 	for _, e := range q.entries {
 		if e.class == refresh {
-			e.reminders = 2
+			e.reminders, e.early = 2, at.Add(settleInterval)
 		}
 		q.refreshAt(e, at)
 	}

@@ -61,7 +61,7 @@ func TestQueue(t *testing.T) {
 			q.remove(subject{addr: a})
 			q.remove(subject{addr: a})
 		}, ms(200), ms(70_000), []sent{{ms(500), b, 2}, {ms(1000), b, 3}, {ms(2000), b, 4}, {ms(62_000), b, 5}}},
-		"a reminder announces all addresses twice, and delays no new one": {func(q *queue) {
+		"a reminder announces all addresses three times, and delays no new one": {func(q *queue) {
 			q.add(a, start)
 			drain(q, start, 0, ms(30_000))
 			q.remind(start.Add(ms(30_000)))
@@ -69,7 +69,8 @@ func TestQueue(t *testing.T) {
 			q.add(b, start.Add(ms(30_500)))
 			q.remind(start.Add(ms(30_600)))
 		}, ms(30_600), ms(35_000),
-			[]sent{{ms(30_600), b, 0}, {ms(30_700), b, 1}, {ms(31_000), a, 5}, {ms(31_002), a, 6}, {ms(31_100), b, 2}, {ms(31_600), b, 3}, {ms(32_600), b, 4}}},
+			[]sent{{ms(30_600), b, 0}, {ms(30_700), b, 1}, {ms(31_000), a, 5}, {ms(31_002), a, 6}, {ms(31_100), b, 2}, {ms(31_600), b, 3},
+				{ms(32_600), b, 4}, {ms(32_600), a, 7}}},
 		"a new address is probed three times before it is announced": {func(q *queue) { probe(q, a, 0) }, 0, ms(400),
 			[]sent{{0, a, -3}, {ms(100), a, -2}, {ms(200), a, -1}, {ms(300), a, 0}, {ms(400), a, 1}}},
 		"if another host has it, it is probed again later": {func(q *queue) {
@@ -297,13 +298,13 @@ func TestProbesFollowTheRemindersOfAllAddresses(t *testing.T) {
 	now := start.Add(30 * time.Second)
 	q.remind(now)
 	var probed []bool
-	for end := now.Add(2*settleInterval + q.refresh); now.Before(end); {
+	for end := now.Add(3*settleInterval + q.refresh); now.Before(end); {
 		s, wait := q.next(now)
 		if now = now.Add(wait); wait == 0 {
 			probed = append(probed, s.probe)
 		}
 	}
-	if want := []bool{false, false, true, true, false, false}; !slices.Equal(probed, want) {
+	if want := []bool{false, false, true, true, false, false, false, false}; !slices.Equal(probed, want) {
 		t.Errorf("until the next refresh, the announcements have probes: %v, want %v", probed, want)
 	}
 }
