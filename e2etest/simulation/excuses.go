@@ -84,6 +84,11 @@ var limits = []*limit{
 		[]Rule{Unanswered}, (*service).isBehindUplink,
 	},
 	{
+		excuse.Limit{Name: "an owner starts behind a dead uplink", Most: time.Second, Page: "ownership.md",
+			Quote: "A speaker that starts needs up to a second to find that its uplink has failed"},
+		[]Rule{Unanswered}, (*service).startsBehindUplink,
+	},
+	{
 		excuse.Limit{Name: "an heir has lost the API server", Most: 3 * time.Second, Page: "ownership.md",
 			Quote: "An heir that has lost the API server may not know that it is one"},
 		[]Rule{Unanswered, Unserved}, (*service).hasOutdatedHeir,
@@ -196,6 +201,10 @@ func (s *service) isBehindUplink() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool {
 		return n.lan.island() != nil && (n == s.owner || s.needsStandIn() || time.Since(s.apart[n]) <= lookInterval)
 	})
+}
+
+func (s *service) startsBehindUplink() bool {
+	return s.owner != nil && s.owner.lan.island() != nil && time.Since(s.owner.joined) <= time.Second
 }
 
 func (s *service) wasKilled() bool {
