@@ -166,6 +166,9 @@ func (s *service) isMissed() bool {
 			involved = append(slices.Clip(involved), n)
 		}
 	}
+	if former := s.former.owner; former != nil && s.since.Sub(s.owner.apartFrom[former].last) <= aftermath {
+		involved = append(slices.Clip(involved), former) // the owner has answered before it knew of that claim
+	}
 	return slices.ContainsFunc(involved, s.isMissedBy) || s.allCandidates(s.isMissedBy)
 }
 
