@@ -116,6 +116,11 @@ var limits = []*limit{
 		[]Rule{Stale}, func(s *service) bool { return time.Since(s.missed) <= time.Second },
 	},
 	{
+		excuse.Limit{Name: "a link loses three requests", Most: lastProbe + lookInterval, Page: "ownership.md",
+			Quote: "A node whose link was silent, or that was suspended, sends an ARP probe before it answers again"},
+		[]Rule{Unanswered}, func(s *service) bool { return s.owner != nil && s.owner.lan.seemsSilent() },
+	},
+	{
 		excuse.Limit{Name: "hand-over", Most: time.Second, Page: "architecture.md",
 			Quote: "at most one announces an address, except for less than a second during a move"},
 		[]Rule{Double, Stale}, func(s *service) bool { return len(s.named) > 1 && s.isHandedOver() || s.hasRival() },

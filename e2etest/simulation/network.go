@@ -37,6 +37,7 @@ type port struct {
 	addr    netip.Addr
 	mac     network.MAC
 	cache   map[netip.Addr]network.MAC // the ARP entries for Services; nil unless the host is a client
+	losses  [3]time.Time               // when it last lost frames by script.Lose, the latest first
 	busy    time.Duration              // until its last frame has arrived
 
 	lostProbes int // requests for the stranger's address since its last answer that it would have answered on a link without loss
@@ -124,8 +125,21 @@ func (p *port) send(to *port, arrive func()) (arrives bool) {
 	if arrives {
 		p.busy = max(p.busy+1, p.w.now()+takes)
 		p.w.after(p.busy-p.w.now(), arrive)
+	} else if p.reaches(to) {
+		p.noteLoss()
+		to.noteLoss()
 	}
 	return arrives
+}
+
+func (p *port) noteLoss() {
+	copy(p.losses[1:], p.losses[:])
+	p.losses[0] = time.Now()
+}
+
+// seemsSilent reports whether the port has just lost as many frames as make a link silent.
+func (p *port) seemsSilent() bool {
+	return p.has(script.Lose) && time.Since(p.losses[len(p.losses)-1]) <= time.Second
 }
 
 func (p *port) request(addr netip.Addr) { p.sendARP(p.frame(arp.OperationRequest, broadcast, addr)) }
