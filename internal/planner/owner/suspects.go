@@ -43,7 +43,8 @@ func (a *address) requestsTo(m network.Member, self string) iter.Seq2[network.Ne
 		for _, link := range a.electorate.Fact(self).On {
 			n, s := network.Neighbor{Interface: link.Name}, network.Suspect{}
 			if i := link.SameLink(m.Health.Interfaces); i != nil {
-				n.MAC, s.Own, s.Away = i.MAC, i.Address(link.IPv4.IsValid()), m.Away
+				n.MAC, s.Own = i.MAC, i.Address(link.IPv4.IsValid())
+				s.Away = m.Away && !i.Link.Failed() // if it has reported the failure itself, its silence is no surprise
 			}
 			if !yield(n, s) {
 				return
