@@ -212,7 +212,7 @@ func (s *service) isBehindUplink() bool {
 }
 
 func (s *service) startsBehindUplink() bool {
-	return s.owner != nil && s.owner.lan.island() != nil && time.Since(s.owner.joined) <= time.Second
+	return s.owner != nil && s.owner.speaks() && s.owner.lan.island() != nil && s.w.now()-s.owner.process.started <= time.Second
 }
 
 func (s *service) wasKilled() bool {
