@@ -132,11 +132,14 @@ func (w *linkWatch) witnessesOf(all suspects) (out []host) {
 
 // missed reports whether the last request to a suspect counts as unanswered.
 func (w *linkWatch) missed(s *suspect) bool {
+	isFirst := s.unanswered == 0 && len(s.Addresses()) > 0
 	switch {
 	case s.asked.IsZero():
 		return false
 	case s.Away: // a switch may isolate the nodes' ports from each other
 		return s.asked.Sub(w.neighbors.nodeAnswered) < staleAfter && w.heardOutside().After(s.asked)
+	case isFirst && len(w.uplink.routed) > 0: // this node may lack the uplink. One answer is enough, because routers limit ARP
+		return w.heardOutside().After(s.asked)
 	}
 	return w.neighbors.heard.After(s.asked) || len(s.Addresses()) == 0 && !w.neighbors.canAsk()
 }

@@ -161,3 +161,26 @@ func TestAbsentOwnerMissesRequestsOnlyWhereNodesHaveJustAnswered(t *testing.T) {
 		}
 	}
 }
+
+// Two nodes on a switch without an uplink hear each other, but neither the suspect nor the gateway.
+func TestSuspectMissesItsFirstRequestOnlyIfTheUplinkWorks(t *testing.T) {
+	now, node, gateway := time.Now(), netip.MustParseAddr("192.0.2.12"), netip.MustParseAddr("192.0.2.1")
+	answered, routed := now.Add(time.Millisecond), []host{{addr: node}}
+	for name, c := range map[string]struct {
+		routed     []host
+		outsider   time.Time // when a host outside the cluster was last heard
+		unanswered int
+		missed     bool
+	}{
+		"only a node answers":           {routed, now.Add(-askEvery), 0, false},
+		"the gateway answers too":       {routed, answered, 0, true},
+		"the gateway answers only once": {routed, now.Add(-suspectInterval), 1, true},
+		"no node hears the gateway":     {nil, now.Add(-time.Minute), 0, true},
+	} {
+		w := linkWatch{uplink: uplink{gateway: host{addr: gateway, mac: hw(theirMAC)}, routed: c.routed}}
+		w.neighbors.heard, w.neighbors.heardOutsider = answered, c.outsider
+		if got := w.missed(&suspect{Suspect: Suspect{Own: node}, asked: now, unanswered: c.unanswered}); got != c.missed {
+			t.Errorf("%s: missed is %t, want %t", name, got, c.missed)
+		}
+	}
+}
