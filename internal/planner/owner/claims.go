@@ -105,9 +105,6 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 		}
 		a := p.address(c.Addr)
 		a.lapsed = a.lapsed && c.Node == a.claim.Node
-		if a.claim.Node != "" && a.claim.Node != c.Node {
-			a.taken = now
-		}
 		a.claim, a.outbid = c, true
 		p.cluster.HearOf(c.Node)
 		delete(p.resumed, c.Addr)
@@ -257,13 +254,11 @@ func (a *address) returnsTo(self string) string {
 }
 
 // hasMisjudgedMajority reports whether this node has just taken an address for a fault of its owner, and now finds itself in a minority.
-// The members of a partition lose each other one by one, so its claim must become weak. If the speaker of the heir stops before it
-// knows that, the other nodes of its side act for it.
+// The members of a partition lose each other one by one, so its claim must become weak.
 func (a *address) hasMisjudgedMajority(s *cluster.State, now time.Time) bool {
 	d := a.dispute
 	hasJustTaken := a.claim.Node == s.Self && d != nil && now.Before(d.until)
-	hasJustLeft := s.Members[a.claim.Node].Away && now.Before(a.taken.Add(cluster.PartingTime))
-	return (hasJustTaken || hasJustLeft) && !a.claim.Weak() && !s.OnGreaterSide()
+	return hasJustTaken && !a.claim.Weak() && !s.OnGreaterSide()
 }
 
 // setWake updates when to decide on an address again although nothing happens.

@@ -373,25 +373,6 @@ func TestClaimBecomesWeakIfTheMajorityEndsJustAfterIt(t *testing.T) {
 	}
 }
 
-func TestMinorityWeakensTheClaimOfAnHeirWhoseSpeakerHasStopped(t *testing.T) {
-	for after, weak := range map[time.Duration]bool{300 * time.Millisecond: true, time.Minute: false} {
-		s, n1, n2, _ := threeNodes(t)
-		s.nodes(nodeFacts(readyNode("n1"), readyNode("n2"), readyNode("n3"), readyNode("n4"), readyNode("n5")))
-		s.service("shop", anywhere(vip))
-		p := s.planners["n1"]
-		p.SetClaims(claimOf("n3", 3), s.now)
-		p.Plan(s.now)
-		p.SetClaims(claimOf("n2", 5), s.now)
-		p.Plan(s.now)
-		n2.Away = true
-		p.SetMembers([]network.Member{n1, n2})
-		p.Plan(s.now.Add(after))
-		if c := p.claim(vipAddr); c.Node != "n2" || c.Weak() != weak {
-			t.Errorf("the majority ends %v after the claim of n2, which is then %+v", after, c)
-		}
-	}
-}
-
 // The claim of n1 is not weak: n1 has stopped before it knew that it was cut off.
 func TestOwnerWithTheMajorityRejectsTheClaimOfANodeThatWasMissing(t *testing.T) {
 	for _, c := range []struct {

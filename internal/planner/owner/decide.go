@@ -60,7 +60,6 @@ type address struct {
 	question network.Question // to be answered by the link before this node claims the address; zero for none
 	dispute  *dispute
 
-	taken  time.Time // when the claim of another node last replaced an owner
 	unheld time.Time // since when no Service holds it; zero if one does
 	wake   time.Time // when to decide again although nothing happens; zero for never
 }
@@ -192,7 +191,7 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 		p.updateVacancy(a, now)
 	}
 	if a.hasMisjudgedMajority(p.cluster, now) {
-		a.claim = p.nextClaim(a, a.claim.Node, now)
+		a.claim = p.nextClaim(a, p.self, now)
 		out.Claims = append(out.Claims, a.claim)
 	}
 	f := p.fieldOf(a)
