@@ -18,6 +18,9 @@ type inquiry struct {
 func (a *Announcer) Ask(questions []Question) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if slices.EqualFunc(questions, a.questions, Question.Equal) {
+		return
+	}
 	a.questions = slices.Clone(questions)
 	for _, p := range a.ports {
 		p.setQuestions(questions)

@@ -175,9 +175,7 @@ func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 	if len(p.Forget) > 0 {
 		l.ring.Forget(p.Forget)
 	}
-	if p.Asks {
-		l.announcer.Ask(p.Questions)
-	}
+	l.announcer.Ask(p.Questions)
 	l.announcer.Watch(p.Suspects)
 	for _, c := range p.Changes {
 		changed.steering = changed.steering || c.Old.Owner != c.New.Owner

@@ -139,8 +139,10 @@ type fakeDriver struct {
 func (d *fakeDriver) Ask(q []layer2.Question) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.asked = q
-	idle.Notify(d.changed)
+	if !slices.EqualFunc(q, d.asked, layer2.Question.Equal) {
+		d.asked = q
+		idle.Notify(d.changed)
+	}
 }
 func (d *fakeDriver) Answers() map[netip.Addr]layer2.Answer {
 	d.mu.Lock()

@@ -162,7 +162,6 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 		delete(p.scopes, a.addr)
 	}
 	if !question.Equal(a.question) {
-		p.newQuestions = true
 		delete(p.answers, a.addr)
 	}
 	p.updateMisplaced(a, now)

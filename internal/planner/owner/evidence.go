@@ -120,6 +120,5 @@ func (p *Planner) markDead() (news bool) {
 			g.Silent, news = true, true
 		}
 	}
-	p.newQuestions = p.newQuestions || news
 	return news
 }

@@ -68,17 +68,10 @@ func TestNodeCutOffFromTheRingTakesNothing(t *testing.T) {
 	// The owners answer. One answer of each is enough.
 	for range 3 {
 		n1.facts.Answers = answered(n1, plan.Questions)
-		next := n1.Plan(s.now)
-		if len(next.Claims) > 0 || !next.Asks && len(plan.Questions) != 4 {
-			t.Fatalf("all answer, and n1 claims %v and asks for %d", next.Claims, len(plan.Questions))
-		}
-		if next.Asks {
-			plan = next
+		if plan = n1.Plan(s.now); len(plan.Claims) > 0 || len(plan.Questions) != 4 {
+			t.Fatalf("all answer, and n1 claims %v and asks for %d addresses, want one of each owner", plan.Claims, len(plan.Questions))
 		}
 		s.now = s.now.Add(2 * patience)
-	}
-	if len(plan.Questions) != 4 {
-		t.Errorf("it goes on to ask for %d addresses, want one of each owner", len(plan.Questions))
 	}
 	// One of them dies. Its addresses are probed, and taken when there is no answer.
 	took := 0

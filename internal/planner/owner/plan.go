@@ -25,13 +25,12 @@ type Planner struct {
 	joined  bool // this node has received the claims of its peers, and may claim
 	started bool // Step was called since then
 
-	addresses    map[netip.Addr]*address
-	scopes       map[netip.Addr]network.Scope // see Announced
-	timed        map[*address]struct{}        // that have a wake
-	dirty        map[netip.Addr]struct{}
-	spread       *election.Spread
-	answers      map[netip.Addr]network.Answer
-	newQuestions bool // the questions changed since the last Plan
+	addresses map[netip.Addr]*address
+	scopes    map[netip.Addr]network.Scope // see Announced
+	timed     map[*address]struct{}        // that have a wake
+	dirty     map[netip.Addr]struct{}
+	spread    *election.Spread
+	answers   map[netip.Addr]network.Answer
 
 	doubting  map[*address]struct{}                // whose owner this node asks for a sign of life on the link
 	stopped   map[string][]netip.Addr              // see Facts
@@ -141,10 +140,8 @@ type Plan struct {
 	Wake    time.Time        // when to call Step again although nothing happened; zero for never
 	First   bool             // this node has just joined, so that it may already have announced the addresses before
 
-	Asks      bool               // Questions replaces the questions of the last Plan
-	Questions []network.Question // to be probed on the link
-
-	Suspects map[network.Neighbor]network.Suspect // to be asked for a sign of life on the link
+	Questions []network.Question                   // to be probed on the link; sorted
+	Suspects  map[network.Neighbor]network.Suspect // to be asked for a sign of life on the link
 
 	// Reclaimed are the addresses that this node goes on answering for, although another one has claimed and announced them meanwhile.
 	Reclaimed []netip.Addr
@@ -216,9 +213,7 @@ func (p *Planner) Step(now time.Time, in Facts) Plan {
 		}
 	}
 	p.started = p.started || p.joined
-	if out.Asks = p.newQuestions; out.Asks {
-		out.Questions, p.newQuestions = p.openQuestions(), false
-	}
+	out.Questions = p.openQuestions()
 	if out.Suspects = p.suspects(now); !maps.Equal(out.Suspects, p.watched) {
 		p.watched, p.silent = out.Suspects, nil // that was the answer to other requests
 	}
@@ -236,7 +231,6 @@ func (p *Planner) Changed(c cluster.Changes) {
 	if len(c.Nodes) == 0 {
 		return
 	}
-	p.newQuestions = p.newQuestions || p.cluster.Members[p.self].Health.Steers // nodes that gossip has lost are probed, see markDead
 	for a := range p.timed {
 		if a.vacant != nil || a.hasMisjudgedMajority(p.cluster, c.At) {
 			p.dirty[a.addr] = struct{}{}
