@@ -121,11 +121,13 @@ func (q *queue) restartProbes(s subject, at time.Time) {
 	}
 }
 
-// restartAnnouncements is like add, but only for addresses that are announced already.
+// restartAnnouncements is like add, but only for addresses that are queued already. Their probes come first.
 func (q *queue) restartAnnouncements(addrs []netip.Addr, now time.Time) {
 	for _, addr := range addrs {
 		if e, ok := q.entries[subject{addr: addr}]; ok && e.n > 0 {
 			q.add(addr, now)
+		} else if ok {
+			e.quiet = false
 		}
 	}
 }

@@ -166,8 +166,8 @@ func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 		l.announcer.Set(l.owner.Announced())
 		changed.moved = true
 	}
-	if len(p.Reclaimed) > 0 {
-		l.announcer.Repeat(p.Reclaimed)
+	if len(p.Announce) > 0 {
+		l.announcer.Repeat(p.Announce)
 	}
 	if len(p.Claims) > 0 {
 		l.ring.Claim(p.Claims)

@@ -105,7 +105,7 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 		}
 		a := p.address(c.Addr)
 		a.lapsed = a.lapsed && c.Node == a.claim.Node
-		a.claim, a.outbid = c, true
+		a.claim, a.outbid, a.received = c, true, now
 		p.cluster.HearOf(c.Node)
 		delete(p.resumed, c.Addr)
 		p.dirty[c.Addr] = struct{}{}

@@ -293,12 +293,27 @@ func TestAddressIsAnnouncedAgainAfterARejectedClaim(t *testing.T) {
 		p := s.planners[c.self]
 		p.Plan(s.now)
 		p.SetClaims(c.received, s.now)
-		if got := p.Plan(s.now).Reclaimed; (len(got) > 0) != c.want {
+		if got := p.Plan(s.now).Announce; (len(got) > 0) != c.want {
 			t.Errorf("%s: %s announces %v again", c.name, c.self, got)
 		}
 		p.markAll()
-		if got := p.Plan(s.now).Reclaimed; len(got) > 0 {
+		if got := p.Plan(s.now).Announce; len(got) > 0 {
 			t.Errorf("%s: the next Plan announces %v once more", c.name, got)
+		}
+	}
+}
+
+func TestStandInAnnouncesAClaimThatItsOwnerCouldNot(t *testing.T) {
+	for ran, want := range map[time.Duration]bool{announcing / 2: true, announcing: false} {
+		s, n1, n2, n3 := threeNodes(t)
+		s.service("shop", anywhere(vip))
+		s.all(func(p *node) { p.SetClaims(claimOf("n2", 3), s.now) })
+		p := s.planners["n3"]
+		p.Plan(s.now)
+		n2.Away, n1.Health.Draining = true, true
+		s.members(n1, n2, n3)
+		if got := p.Plan(s.now.Add(ran)).Announce; (len(got) > 0) != want {
+			t.Errorf("the owner is away %v after its claim, and the stand-in announces %v", ran, got)
 		}
 	}
 }

@@ -60,8 +60,9 @@ type address struct {
 	question network.Question // to be answered by the link before this node claims the address; zero for none
 	dispute  *dispute
 
-	unheld time.Time // since when no Service holds it; zero if one does
-	wake   time.Time // when to decide again although nothing happens; zero for never
+	received time.Time // when the last claim of another node arrived
+	unheld   time.Time // since when no Service holds it; zero if one does
+	wake     time.Time // when to decide again although nothing happens; zero for never
 }
 
 // judge updates who owns an address and who could, from its claim and the candidates. It reports whether the owner changed, or why it is to be
@@ -142,11 +143,11 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 		p.release(a, now, out)
 	}
 	next := p.nextPhase(a, c.New, hasTurn)
-	if a.outbid && a.claim.Node == c.New.Owner {
-		a.outbid = false
-		if next == a.phase && next.answers() {
-			out.Reclaimed = append(out.Reclaimed, a.addr)
+	if a.claim.Node == c.New.Owner {
+		if a.needsAnnouncement(next, now) {
+			out.Announce = append(out.Announce, a.addr)
 		}
+		a.outbid = false
 	}
 	a.phase = next
 	a.lapsed = a.phase == unused && p.joined || a.lapsed && (c.New.Owner == "" || a.phase == probing)

@@ -54,6 +54,15 @@ func (d Decision) roleOf(node string) phase {
 	return standingIn
 }
 
+// needsAnnouncement reports whether clients may have another node in their caches, although the next phase announces nothing by itself.
+// Either a claim was rejected, or the owner's speaker has stopped before it could announce its claim.
+func (a *address) needsAnnouncement(next phase, now time.Time) bool {
+	if next == a.phase {
+		return next.answers() && a.outbid
+	}
+	return next == standingIn && now.Before(a.received.Add(announcing))
+}
+
 // isChecked reports whether an address is known to be free of hosts outside the cluster.
 func (a *address) isChecked() bool {
 	return a.phase.answers() || a.claim.Checked && !a.lapsed && a.phase != yielded

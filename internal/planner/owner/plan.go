@@ -143,8 +143,8 @@ type Plan struct {
 	Questions []network.Question                   // to be probed on the link; sorted
 	Suspects  map[network.Neighbor]network.Suspect // to be asked for a sign of life on the link
 
-	// Reclaimed are the addresses that this node goes on answering for, although another one has claimed and announced them meanwhile.
-	Reclaimed []netip.Addr
+	// Announce are the addresses that this node answers for, and for which clients may have another node in their caches.
+	Announce []netip.Addr
 
 	// Dead is true if a node that gossip has lost was found to be dead: it does not answer on the link.
 	Dead bool

@@ -15,6 +15,10 @@ const (
 	// move, two nodes answer for an address for less than a second.
 	HandOver = 900 * time.Millisecond
 
+	// announcing is how long after a claim its node must have run for the clients to know it. It sends three announcements in the
+	// first half, and gossip needs the second half to notice that its speaker has stopped.
+	announcing = 2 * cluster.NewsTime
+
 	// The first and the longest time for which this node accepts the claim of the other side in a dispute.
 	disputeFirst = 2 * patience
 	disputeMost  = 64 * disputeFirst
