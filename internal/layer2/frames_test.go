@@ -233,7 +233,8 @@ func TestProbesOfSpeakersDifferFromOthers(t *testing.T) {
 	four, six := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
 	padded := func(frame []byte) []byte { return append(frame, make([]byte, 60-len(frame))...) }
 	group := solicitedNode(six)
-	ofLinux := appendNDP(nil, groupMAC(group), hw(strange), netip.IPv6Unspecified(), group, neighborSolicitation, 0, six, nonceOption, [6]byte{1, 2, 3, 4, 5, 6})
+	ofLinux := appendNDP(nil, groupMAC(group), hw(strange), netip.IPv6Unspecified(), group,
+		neighborSolicitation, 0, six, nonceOption, [6]byte{1, 2, 3, 4, 5, 6})
 	for _, c := range []struct {
 		name      string
 		frame     []byte

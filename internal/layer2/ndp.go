@@ -98,9 +98,9 @@ func parseNDP(frame []byte) (m message, ok bool) {
 	return m, mac.IsUnicast()
 }
 
-// findOption returns the first six bytes of the option of the wanted type, or zeros if there is none. ok is false if the
+// findOption returns the first six bytes of the option of a type, or zeros if there is none. ok is false if the
 // options are malformed.
-func findOption(options []byte, wanted byte) (value [6]byte, ok bool) {
+func findOption(options []byte, kind byte) (value [6]byte, ok bool) {
 	for len(options) > 0 {
 		if len(options) < optionLen {
 			return value, false
@@ -109,7 +109,7 @@ func findOption(options []byte, wanted byte) (value [6]byte, ok bool) {
 		if n == 0 || n > len(options) {
 			return value, false
 		}
-		if options[0] == wanted {
+		if options[0] == kind {
 			value = [6]byte(options[2:])
 		}
 		options = options[n:]
@@ -126,7 +126,9 @@ func unsolicitedNA(b []byte, source, mac MAC, addr netip.Addr) []byte {
 }
 
 // appendNDP appends a frame to b, with one option unless option is 0.
-func appendNDP(b []byte, toMAC, source MAC, from, to netip.Addr, kind byte, flags uint32, target netip.Addr, option byte, value [6]byte) []byte {
+func appendNDP(b []byte, toMAC, source MAC, from, to netip.Addr,
+	kind byte, flags uint32, target netip.Addr, option byte, value [6]byte,
+) []byte {
 	length := ndpBodyLen
 	if option != 0 {
 		length += optionLen

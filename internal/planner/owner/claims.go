@@ -118,8 +118,9 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 // isContested reports whether a node that could not know better has claimed an address from its owner since the last Decision: it
 // is in a minority, or took the address for a new one. If it has found it free, only a steady majority knows better.
 func (a *address) isContested(s *cluster.State, now time.Time) bool {
-	isMistaken := a.claim.Weak() || wasInMinority(s, a.claim.Node, now) || a.phase == owning && a.claim.First() && (!a.claim.Checked || s.Steady)
-	return isMistaken && !a.claim.Last() && a.decision.Owner != "" && a.decision.Owner != a.claim.Node
+	isOfMinority := a.claim.Weak() || wasInMinority(s, a.claim.Node, now)
+	takesItForNew := a.phase == owning && a.claim.First() && (!a.claim.Checked || s.Steady)
+	return (isOfMinority || takesItForNew) && !a.claim.Last() && a.decision.Owner != "" && a.decision.Owner != a.claim.Node
 }
 
 // wasInMinority reports whether a node is missing or has just returned, while this one has had the majority since it lost it. Such a
