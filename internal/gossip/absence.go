@@ -43,10 +43,12 @@ const (
 // absences are the nodes that have no speaker, or whose speaker has not reported interfaces since it started.
 type absences struct {
 	*state
-	probes  map[string]*nodeProbe // by node; in progress or recent
-	byNode  map[string]*absence
-	ended   map[string]uint32 // by node, the instance of the last absence that has ended
-	stopped bool              // by endAll
+	probes map[string]*nodeProbe // by node; in progress or recent
+	byNode map[string]*absence
+	ended  map[string]uint32 // by node, the instance of the last absence that has ended
+
+	ctx  context.Context // of all absences
+	stop context.CancelFunc
 }
 
 type phase int
@@ -276,12 +278,9 @@ func (s *absences) begin(p phase, m record, grace time.Duration) *absence {
 	}
 	a := &absence{doubted: make(chan struct{}, 1)}
 	if p == unattended {
-		a.ctx, a.cancel = context.WithCancel(context.Background())
+		a.ctx, a.cancel = context.WithCancel(s.ctx)
 	} else {
-		a.ctx, a.cancel = context.WithTimeout(context.Background(), grace)
-	}
-	if s.stopped {
-		a.cancel()
+		a.ctx, a.cancel = context.WithTimeout(s.ctx, grace)
 	}
 	s.byNode[m.Node] = a
 	s.set(a, p, m)
@@ -413,7 +412,7 @@ func (s *absences) expire(a *absence, why string) {
 func (s *absences) endAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stopped = true
+	s.stop()
 	for _, a := range s.byNode {
 		s.end(a)
 	}

@@ -115,6 +115,7 @@ func New(cfg Config, logger log.Logger, reg prometheus.Registerer) *Ring {
 		byNode: map[string]*absence{},
 		ended:  map[string]uint32{},
 	}
+	absent.ctx, absent.stop = context.WithCancel(context.Background())
 	macs := &macBook{state: s, byNode: map[string][]network.MAC{}, fresh: map[string]struct{}{}}
 	r := &Ring{
 		state:    s,
