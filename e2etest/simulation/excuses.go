@@ -270,7 +270,7 @@ func (s *service) awaitsSpeakers() bool {
 
 // ownerHasLeft reports whether the owner's speaker has stopped on a node that gets no stand-in.
 func (s *service) ownerHasLeft() bool {
-	return s.owner != nil && !s.owner.speaks() && s.owner.has(script.Cordon, script.Drain)
+	return s.owner != nil && !s.owner.speaks() && (s.owner.drained || s.owner.has(script.Cordon, script.Drain))
 }
 
 // needsStandIn reports whether other nodes may answer for the owner.
