@@ -37,6 +37,29 @@ func (r *Planner) isCutOffFrom(addr netip.Addr) bool {
 	return !r.cluster.PodsOf(addr).PolicyLocal || r.hadGateway && !r.hearsGateway()
 }
 
+// updateFallback updates whether this node announces an address only because gossip has lost the better nodes. These may still have
+// their routes, so it asks routers to prefer them. despiteFault says that it is to announce the address although it has a fault.
+func (r *Planner) updateFallback(addr netip.Addr, despiteFault bool) {
+	_, announced := r.announced[addr]
+	_, withdraws := r.withdrawals[addr]
+	switch {
+	case !despiteFault || !r.missesNodeFor(addr):
+		delete(r.fallbacks, addr)
+	case !announced || withdraws:
+		r.fallbacks[addr] = struct{}{}
+	}
+}
+
+// missesNodeFor reports whether gossip has lost a node that can serve an address.
+func (r *Planner) missesNodeFor(addr netip.Addr) bool {
+	for name := range r.cluster.Gone {
+		if serves, _ := r.cluster.Serves(name, addr); serves && r.cluster.Fate(name) == cluster.Lost {
+			return true
+		}
+	}
+	return false
+}
+
 func (r *Planner) hearsGateway() bool {
 	isRouted := func(i network.Interface) bool { return i.Link == network.LinkRouted }
 	return slices.ContainsFunc(r.cluster.Members[r.cluster.Self].Health.Interfaces, isRouted)

@@ -54,3 +54,34 @@ func TestNodeThatIsCutOffIsAvoided(t *testing.T) {
 		})
 	}
 }
+
+// Gossip cannot tell whether the other node has died, or this one is cut off. The routers know.
+func TestNodeWithAFaultIsOnlyAFallbackForLostNodes(t *testing.T) {
+	prefix := netip.PrefixFrom(shopAddress, shopAddress.BitLen())
+	for fault, set := range map[string]func(*network.Health){
+		"it is drained":            func(h *network.Health) { h.Draining = true },
+		"its service path is down": func(h *network.Health) { h.ServicePathDown = true },
+	} {
+		t.Run(fault, func(t *testing.T) {
+			r, now := newRack(t), epoch
+			avoided := []network.Route{r.routesOf(prefix)[0].Leaving()}
+			sees := func(members []network.Member) []network.Route {
+				r.SetMembers(members)
+				r.Update(now)
+				now = now.Add(cluster.CommonFault)
+				r.Update(now)
+				return r.routes[prefix]
+			}
+			set(&r.members[0].Health)
+			if routes := sees(r.members); len(routes) > 0 {
+				t.Fatalf("another node is healthy, and the routes are %+v", routes)
+			}
+			if routes := sees(r.members[:1]); !reflect.DeepEqual(routes, avoided) {
+				t.Errorf("the other node is lost, and the routes are %+v, want %+v", routes, avoided)
+			}
+			if routes := sees(r.members); len(routes) > 0 {
+				t.Errorf("the other node is back, and the routes are %+v", routes)
+			}
+		})
+	}
+}

@@ -47,6 +47,7 @@ type Planner struct {
 	cutOffAt   time.Time // from when on this node counts as cut off; zero if it has the majority
 	isCutOff   bool
 	hadGateway bool
+	fallbacks  map[netip.Addr]struct{} // see updateFallback
 
 	unreported map[netip.Addr]struct{} // see TakeUnreported
 }
@@ -71,6 +72,7 @@ func New(cluster *cluster.State) *Planner {
 		yields:      map[netip.Addr]bool{},
 		waiting:     map[netip.Addr]struct{}{},
 		overdue:     map[netip.Addr]bool{},
+		fallbacks:   map[netip.Addr]struct{}{},
 		unreported:  map[netip.Addr]struct{}{},
 	}
 }
@@ -207,6 +209,7 @@ func (r *Planner) prefixesOf(addr netip.Addr, now time.Time) map[netip.Prefix][]
 	} else {
 		delete(r.compared, addr)
 	}
+	r.updateFallback(addr, why == election.Fit && compared)
 	if why == election.Fit {
 		delete(r.withdrawals, addr)
 		return as
@@ -290,7 +293,9 @@ func (r *Planner) routesOf(prefix netip.Prefix) []network.Route {
 		for _, i := range r.announced[addr][prefix] {
 			indices[i] = struct{}{}
 		}
-		leaving = leaving && (r.yields[addr] && prefix.IsSingleIP() || r.withdrawals[addr].why == election.Draining || r.isCutOffFrom(addr))
+		_, isFallback := r.fallbacks[addr]
+		isDrained := r.withdrawals[addr].why == election.Draining
+		leaving = leaving && (r.yields[addr] && prefix.IsSingleIP() || isDrained || isFallback || r.isCutOffFrom(addr))
 	}
 	if len(indices) == 0 {
 		return nil

@@ -271,14 +271,14 @@ func TestRoutersSendNothingToANodeThatServesWorse(t *testing.T) {
 		{name: "n3 finds out first that this is over", do: func() { s.SetMembers(down(n1), down(n2), n3) }, at1s: "n1 n2 n3", after: "n3"},
 		{name: "and the others", do: func() { s.SetMembers(n1, n2, n3) }, after: "n1 n2 n3"},
 		{name: "n1 is drained", do: func() { nodes(node("n1", drained)) }, atOnce: "n1-leaving n2 n3", at1s: "n1-leaving n2 n3", after: "n2 n3"},
-		{name: "the others are gone", do: func() { s.SetMembers(n1) }, after: "n1 n2 n3"}, // only n1 has lost the others
+		{name: "the others are gone", do: func() { s.SetMembers(n1) }, after: "n1-leaving n2 n3"}, // only n1 has lost the others
 		{name: "they are back, and the autoscaler is about to delete n2", do: func() { s.SetMembers(n1, n2, n3); nodes(node("n1", drained), node("n2", deleted)) },
 			atOnce: "n1-leaving n2-leaving n3", after: "n3"},
 		{name: "now all are to go", do: func() { nodes(node("n1", drained), node("n2", deleted), node("n3", drained)) }, after: "n1 n2 n3"},
 		{name: "none is", do: func() { nodes() }, after: "n1 n2 n3"},
 		{name: "n1 is cordoned, and the kubelet of n2 restarts", do: func() { nodes(node("n1", cordoned), node("n2", notReady)) }, after: "n1 n2 n3"},
 		{name: "they do not begin to announce another address", do: func() { s.SetService("blog", anywhere("192.0.2.2")) }, addr: "192.0.2.2", after: "n3"},
-		{name: "unless no other node can announce it", do: func() { s.SetMembers(n1, n2); nodes(node("n1", cordoned), node("n2", notReady), node("n3", drained)) }, addr: "192.0.2.2", after: "n1"},
+		{name: "unless no other node can announce it", do: func() { s.SetMembers(n1, n2); nodes(node("n1", cordoned), node("n2", notReady), node("n3", drained)) }, addr: "192.0.2.2", after: "n1-leaving"},
 		{name: "they are as good as any again", do: func() { s.SetMembers(n1, n2, n3); nodes() }, addr: "192.0.2.2", after: "n1 n2 n3"},
 		{name: "policy Local: the pod on n1 terminates and serves, its successor is on n2", do: func() {
 			c := local("n1", "192.0.2.1")
