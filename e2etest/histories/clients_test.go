@@ -253,6 +253,9 @@ func (cs *clients) keepBusy() (stop func()) {
 	return stop
 }
 
+// oldFlow is in the error of a UDP flow that a client has had since the start.
+const oldFlow = "old flow"
+
 // try makes each client try new TCP connections and a new UDP flow to each address, and send on its old flow. It returns why some
 // failed, by address.
 func (cs *clients) try(ctx context.Context) failures {
@@ -282,7 +285,7 @@ func (cs *clients) try(ctx context.Context) failures {
 		groups[t.addr].run(func() error {
 			t.flow.SetReadDeadline(deadline)
 			_, err := probe.Datagram(t.flow)
-			return wrap(t.String()+", old flow", err)
+			return wrap(t.String()+", "+oldFlow, err)
 		})
 	}
 	failed := failures{}

@@ -2,6 +2,7 @@ package histories
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"heraldlb.io/herald/e2etest/histories/plan"
@@ -53,6 +54,12 @@ var knownFaults = []knownFault{{
 		hasOtherVersion := func(s plan.Service) bool { return s.IPv4 && v.service.IPv6 || s.IPv6 && v.service.IPv4 }
 		staysFlushed := step.Before.Has(plan.FlushRuleset) && step.After.Has(plan.FlushRuleset)
 		return v.is(notServed) && staysFlushed && slices.ContainsFunc(c.Services, hasOtherVersion)
+	},
+}, {
+	letter: "H", plain: true,
+	what: "after a flush, kube-proxy can keep a UDP flow to a pod that is gone, and Herald neither deletes nor reports it",
+	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
+		return v.is(unreported) && strings.Contains(v.details, oldFlow) && step.Before.Has(plan.FlushRuleset)
 	},
 }}
 
