@@ -48,8 +48,7 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 		q.answer = Answer{MAC: mac}
 		q.queueProbes(p.queue, now.Add(q.probeDelay(now)))
 	}
-	// Two nodes that have never met can both take an address.
-	mayBeUnmetNode := p.node.mayBeUnmet(sender) && p.node.minority.Load() && p.queue.hasJustArrived(addr)
+	mayBeUnmetNode := p.node.mayBeUnmet(sender) && p.node.minority.Load() // two nodes that have never met can both take an address
 	st, ok := p.addrs[addr]
 	switch {
 	case !ok || mac == st.mac:
@@ -64,10 +63,13 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 		p.queue.retake(addr, now)
 		p.wakeSender()
 		return nil, answered
-	case (p.node.hasLost(mac) || mayBeUnmetNode) && bytes.Compare(mac[:], st.mac[:]) < 0 && !p.node.addresses.Has(addr):
-		// Both may lack a majority. Then the lower MAC wins.
+	case p.node.addresses.Has(addr): // the claim may be from a kernel, see claimMatters
+	case outranks(mac, st.mac) && (p.node.hasLost(mac) || mayBeUnmetNode && p.queue.hasJustArrived(addr)):
 		return p.yield(addr, mac, sender, now), answered
-	case sender != outsider:
+	case p.node.hasLost(mac) || mayBeUnmetNode:
+		p.queue.challenge(addr, mac) // it may take this node for a host outside the cluster
+	}
+	if sender != outsider {
 		// Another node's claim is no conflict: gossip settles it. If this node stays, the neighbors must hear it last.
 		p.queue.hasten(addr, now)
 		p.wakeSender()
@@ -77,6 +79,9 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 	p.wakeSender()
 	return p.recordConflict(addr, mac, sender, now), answered
 }
+
+// outranks reports whether a node keeps an address for which another one answers too, if both lack the majority.
+func outranks(mac, other MAC) bool { return bytes.Compare(mac[:], other[:]) < 0 }
 
 // claimMatters reports whether another host's claim to an address that this node probes for is taken into account.
 func (p *port) claimMatters(addr netip.Addr, sender origin) bool {

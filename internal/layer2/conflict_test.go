@@ -299,7 +299,7 @@ func TestOwnerAnnouncesAnAddressAfterAPeerHas(t *testing.T) {
 	w.announced(1, vip)
 }
 
-func TestOnlyAMajorityProbesAgainstAPeerAndOnlyIfThatIsLost(t *testing.T) {
+func TestOwnerProbesAgainstAPeerOnlyIfThatIsLost(t *testing.T) {
 	vip, start := netip.MustParseAddr("192.0.2.100"), time.Now()
 	lost, inRing := start.Add(peerMemory), time.Time{}
 	for name, c := range map[string]struct {
@@ -308,10 +308,11 @@ func TestOnlyAMajorityProbesAgainstAPeerAndOnlyIfThatIsLost(t *testing.T) {
 		claimAt   time.Duration // after the probe that has ended a pause
 		probes    bool
 	}{
-		"a member of the ring":                    {inRing, false, 10 * time.Second, false},
-		"a lost peer":                             {lost, false, 10 * time.Second, true},
-		"a lost peer, during first announcements": {lost, false, 300 * time.Millisecond, true},
-		"a lost peer, heard by a minority":        {lost, true, 10 * time.Second, false},
+		"a member of the ring":                               {inRing, false, 10 * time.Second, false},
+		"a lost peer":                                        {lost, false, 10 * time.Second, true},
+		"a lost peer, during first announcements":            {lost, false, 300 * time.Millisecond, true},
+		"a lost peer with a higher MAC, heard by a minority": {lost, true, 10 * time.Second, true},
+		"a member of the ring, heard by a minority":          {inRing, true, 10 * time.Second, false},
 	} {
 		p := deafPort(vip.String(), "192.0.2.9")
 		p.node.roster.Store(&roster{peers: map[MAC]time.Time{hw(theirMAC): c.peerUntil}})

@@ -67,6 +67,7 @@ type entry struct {
 	reminders int       // how many are still to be sent
 	early     time.Time // see refreshAt
 	contested bool      // another host claims it
+	rival     MAC       // see challenge; zero for none
 	at        time.Time
 	class     int
 	pos       int // in due[class]
@@ -78,6 +79,7 @@ type step struct {
 	subject
 	n         int
 	probe     bool
+	rival     MAC // of the entry
 	unclaimed bool
 }
 
@@ -187,6 +189,13 @@ func (q *queue) hasten(addr netip.Addr, now time.Time) {
 	}
 }
 
+// challenge notes that a node outside of gossip answers for an address too. A probe follows the next announcement.
+func (q *queue) challenge(addr netip.Addr, rival MAC) {
+	if e, ok := q.entries[subject{addr: addr}]; ok {
+		e.rival = rival
+	}
+}
+
 // refreshAt moves the next refresh of an address forward. Announcements that are under way replace it if they last that long.
 func (q *queue) refreshAt(e *entry, at time.Time) {
 	if e.class != refresh {
@@ -280,11 +289,12 @@ func (q *queue) unclaimed(now time.Time) (s step, over bool) {
 
 // advance returns the step of an entry that is due, and schedules its next one.
 func (q *queue) advance(e *entry, now time.Time) step {
-	s := step{subject: e.subject, n: e.n}
+	s := step{subject: e.subject, n: e.n, rival: e.rival}
 	// The first announcement of an address that was taken over is not delayed by probes. A later probe finds a host
 	// that had the address all along, or a kernel that answers itself.
-	s.probe = s.n >= 0 && !q.noProbes && (e.contested || e.reminders == 1 || s.n == verified && e.series == 0)
-	e.reminders = max(0, e.reminders-1)
+	isVerified := s.n == verified && e.series == 0
+	s.probe = s.n >= 0 && !q.noProbes && (e.contested || e.rival != MAC{} || e.reminders == 1 || isVerified)
+	e.reminders, e.rival = max(0, e.reminders-1), MAC{}
 	e.n++
 	switch {
 	case s.n < 0:

@@ -138,7 +138,8 @@ func (p *port) sendStep(s step, b []byte) {
 	copy(frame[len(MAC{}):], p.link.MAC[:]) // a stand-in sends from its own MAC, or switches would learn the wrong port
 	p.metrics.countSent(proto, &p.metrics.announcements, p.write(proto, frame))
 	if s.probe {
-		p.metrics.countSent(proto, &p.metrics.probes, p.write(proto, p.probeFrame(s.addr, true, MAC{}, b)))
+		takes := !p.node.minority.Load() || outranks(st.mac, s.rival)
+		p.metrics.countSent(proto, &p.metrics.probes, p.write(proto, p.probeFrame(s.addr, takes, MAC{}, b)))
 	}
 }
 
@@ -162,7 +163,7 @@ func (p *port) sendProbe(s subject, b []byte) {
 	}
 	p.mu.Unlock()
 	proto := protocolOf(s.addr)
-	err := p.write(proto, p.probeFrame(s.addr, takes, to, b))
+	err := p.write(proto, p.probeFrame(s.addr, takes && !p.node.minority.Load(), to, b))
 	p.metrics.countSent(proto, &p.metrics.probes, err)
 	if err != nil { // a probe that was not sent proves nothing
 		p.mu.Lock()
@@ -173,10 +174,10 @@ func (p *port) sendProbe(s subject, b []byte) {
 }
 
 // probeFrame appends the frame that checks whether another host has an address. A node that sees no majority gives up
-// an address when a peer probes for it. Therefore, a node that sees no majority itself, or that does not want the
-// address, sends an ordinary request instead: to one host, or to all if to is zero.
+// an address when a peer probes for it. Therefore, unless this node takes the address, it sends an ordinary request
+// instead: to one host, or to all if to is zero.
 func (p *port) probeFrame(addr netip.Addr, takes bool, to MAC, b []byte) []byte {
-	if !takes || p.node.minority.Load() {
+	if !takes {
 		p.mu.RLock()
 		from := source(p.own, addr)
 		p.mu.RUnlock()
@@ -231,7 +232,7 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 		isNode := sender == peer || m.bySpeaker && p.node.mayBeUnmet(sender)
 		switch {
 		case m.probe && isNode && p.node.minority.Load():
-			// The peer takes the address over. It sees a majority: otherwise, it would send an ordinary request.
+			// The peer takes the address over. It sees a majority, or outranks this node: otherwise, it would send an ordinary request.
 			addr, begins = m.requested, p.yield(m.requested, m.from, sender, now)
 		case !st.probing:
 			mac, answer = st.mac, true
