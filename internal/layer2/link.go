@@ -15,7 +15,7 @@ type linkWatch struct {
 	neighbors neighbors
 	uplink    uplink
 	routers   []netip.Addr // of BGP, which a search has asked
-	peers     int          // how many other nodes gossip has on the link
+	peers     []host       // the other nodes that gossip has on the link
 	reported  network.LinkState
 	notify    func(before, now network.LinkState)
 }

@@ -91,9 +91,10 @@ func (n *neighbors) add(addr netip.Addr, mac MAC, kind hostKind, now time.Time) 
 	}
 }
 
-// next returns the neighbors to ask for a sign of life now: usually one, and all if that one did not answer. It must be
-// called again after askEvery, or after answerTime if hurry is set.
-func (n *neighbors) next(now time.Time) (ask []host, hurry bool) {
+// next returns the hosts to ask for a sign of life now: usually one neighbor, and all if that one did not answer. Before the link
+// counts as silent, some of the peers that gossip still has are asked too, because all neighbors may have failed together.
+// It must be called again after askEvery, or after answerTime if hurry is set.
+func (n *neighbors) next(now time.Time, peers []host) (ask []host, hurry bool) {
 	n.removeGone(now)
 	best := clientHost
 	for _, k := range n.known {
@@ -122,7 +123,15 @@ func (n *neighbors) next(now time.Time) (ask []host, hurry bool) {
 			ask = append(ask, n.known[i])
 		}
 	}
+	if n.missed == unanswered-1 {
+		others := slices.DeleteFunc(slices.Clone(peers), n.knows)
+		ask = append(ask, others[:min(len(others), maxNeighbors)]...)
+	}
 	return ask, n.missed > 0 || n.heard.IsZero()
+}
+
+func (n *neighbors) knows(h host) bool {
+	return slices.ContainsFunc(n.known, func(k host) bool { return k.mac == h.mac })
 }
 
 // isSilent reports whether no neighbor answers. A link that has never worked is silent after the first request.

@@ -18,6 +18,7 @@ import (
 // testLink is a link with simulated time, whose hosts answer at once.
 type testLink struct {
 	neighbors
+	peers   []host // that gossip has
 	start   time.Time
 	now     time.Duration
 	asked   map[int]int // number of requests, by host
@@ -36,7 +37,7 @@ func newTestLink(kinds ...hostKind) *testLink {
 // until checks the link up to a time, and returns when it first was silent, or 0.
 func (s *testLink) until(end time.Duration) (first time.Duration) {
 	for s.now < end {
-		ask, hurry := s.next(s.start.Add(s.now))
+		ask, hurry := s.next(s.start.Add(s.now), s.peers)
 		if s.isSilent() && first == 0 {
 			first = s.now
 		}
@@ -82,6 +83,20 @@ func TestLinkIsNotSilentWhileOneNeighborAnswers(t *testing.T) {
 	}
 }
 
+func TestLinkIsNotSilentWhileAPeerAnswersThatIsNoNeighbor(t *testing.T) {
+	const survivor = 9
+	s := newTestLink(nodeHost, nodeHost, nodeHost)
+	s.peers = append(slices.Clone(s.known), host{mac: MAC{5: survivor}, kind: nodeHost})
+	s.until(time.Second)
+	if s.asked[survivor] > 0 {
+		t.Error("the peer is asked while the neighbors answer")
+	}
+	s.answers = func(host int, _ time.Duration) bool { return host == survivor }
+	if first := s.until(10 * time.Second); first != 0 {
+		t.Errorf("the link is silent after %v", first)
+	}
+}
+
 func TestClientsAreNotUsedAsNeighbors(t *testing.T) {
 	s := newTestLink(clientHost, clientHost)
 	s.answers = func(int, time.Duration) bool { return false }
@@ -114,7 +129,7 @@ func TestLateChecksDetectNoSilence(t *testing.T) {
 	s := newTestLink(nodeHost)
 	for range 100 { // the machine is paused before each check
 		s.now += askEvery + 2*maxLateness
-		if s.next(s.start.Add(s.now)); s.isSilent() {
+		if s.next(s.start.Add(s.now), nil); s.isSilent() {
 			t.Fatalf("silent after %v", s.now)
 		}
 	}

@@ -46,10 +46,10 @@ func (p *port) setPeers(all []Interface) {
 			routed = append(routed, h)
 		}
 	}
-	if len(peers) > p.peers && p.uplink.gateway.isGone() {
+	if len(peers) > len(p.peers) && p.uplink.gateway.isGone() {
 		p.checks.unwitnessed = true // the new node may have been taken for a client
 	}
-	p.peers = len(peers)
+	p.peers = peers
 	p.neighbors.expect(peers)
 	p.uplink.setRouted(routed)
 	p.reportLink()
@@ -64,8 +64,8 @@ func (p *port) checkNeighbors(b []byte) (hurry bool) {
 	p.recordRun(now)
 	var ask, beyond []host
 	if hears {
-		beyond = p.uplink.next(now, p.peers, p.neighbors.missesPeer())
-		ask, hurry = p.neighbors.next(now)
+		beyond = p.uplink.next(now, len(p.peers), p.neighbors.missesPeer())
+		ask, hurry = p.neighbors.next(now, p.peers)
 	} else {
 		p.neighbors.reset()
 	}
