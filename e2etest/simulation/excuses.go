@@ -178,7 +178,7 @@ func (s *service) isMissed() bool {
 }
 
 func (s *service) isMissedBy(n *node) bool {
-	return n != nil && n.speaks() && n.lan.reachesCore() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.services[s], s.inAPI())
+	return n != nil && n.answers() && n.lan.reachesCore() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.services[s], s.inAPI())
 }
 
 // isOutdated reports whether a speaker has missed a change of a Node or of any Service. Both decide which node is next.

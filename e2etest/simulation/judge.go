@@ -69,7 +69,7 @@ func (w *world) ask() {
 	for _, s := range w.services {
 		s.named = nil
 		for _, n := range w.nodes {
-			if n.process != nil && !n.process.paused {
+			if n.answers() {
 				n.process.receiveARP(n.lan, n.lan.frame(arp.OperationRequest, broadcast, s.addr))
 			}
 		}

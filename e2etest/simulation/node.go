@@ -75,7 +75,10 @@ func (n *node) countCompanions() {
 func (n *node) listens() bool { return n.process != nil && n.process.gossip != nil }
 
 // speaks reports whether the node's speaker runs, and is neither paused nor about to stop.
-func (n *node) speaks() bool { return n.process != nil && !n.process.paused && !n.process.stopping }
+func (n *node) speaks() bool { return n.answers() && !n.process.stopping }
+
+// answers reports whether the speaker reads requests. One that stops does so until other nodes have taken its place.
+func (n *node) answers() bool { return n.process != nil && !n.process.paused }
 
 // takesPart reports whether it has also finished its start.
 func (n *node) takesPart() bool { return n.speaks() && n.process.isReady() }
