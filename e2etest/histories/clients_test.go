@@ -298,11 +298,13 @@ func (cs *clients) try(ctx context.Context) failures {
 }
 
 // forgetNeighbors makes the client and the router ask for the addresses again, as a new client does. Their caches would let them
-// reach an address that nobody announces any more.
-func (cs *clients) forgetNeighbors() {
-	if !cs.BGP {
-		cs.run(lab.Client, "ip", "neighbor", "flush", "dev", "eth0")
-		cs.run(lab.Router, "ip", "neighbor", "flush", "dev", "eth0")
+// reach an address that nobody announces any more. So would the cache of an owner without rules, which forwards like a router.
+func (cs *clients) forgetNeighbors(state plan.State) {
+	if cs.BGP {
+		return
+	}
+	for _, host := range append(slices.DeleteFunc(state.Flushed(), state.Off), lab.Client, lab.Router) {
+		cs.run(host, "ip", "neighbor", "flush", "dev", "eth0")
 	}
 }
 

@@ -47,7 +47,7 @@ func (p *player) judgeTruth(state plan.State) {
 // compareReports returns a violation if heraldctl status, heraldctl doctor or the condition Reachable of a Service disagrees with
 // the clients.
 func (p *player) compareReports(ctx context.Context, state plan.State) error {
-	p.clients.forgetNeighbors()
+	p.clients.forgetNeighbors(state)
 	failed := p.clients.try(ctx)
 	var status report.Status
 	if err := p.readJSON(ctx, "status", &status); err != nil {

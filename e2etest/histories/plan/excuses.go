@@ -35,7 +35,7 @@ var excuses = []struct {
 	covers func(Step, Connection) bool
 }{
 	{outage, UnnoticedFlush, func(s Step, c Connection) bool {
-		return !s.After.Container && s.entersAt(c, s.After.nodesWith(FlushRuleset, ""))
+		return !s.After.Container && s.entersAt(c, s.After.Flushed())
 	}},
 	{outage, excuse.Limit{
 		Name: "an owner that hears no other node keeps the address", Page: "architecture.md",

@@ -69,6 +69,9 @@ func (s State) Frozen(p Process) bool {
 	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.Process == p })
 }
 
+// Flushed returns the nodes that have lost the rules of kube-proxy.
+func (s State) Flushed() []string { return s.nodesWith(FlushRuleset, "") }
+
 // Off reports whether a node runs no process.
 func (s State) Off(node string) bool {
 	return slices.ContainsFunc(s.Faults, func(f Event) bool { return f.stops() && f.on(node) })
