@@ -98,8 +98,8 @@ func parseNDP(frame []byte) (m message, ok bool) {
 	return m, mac.IsUnicast()
 }
 
-// findOption returns the first six bytes of the option of a type, or zeros if there is none. ok is false if the
-// options are malformed.
+// findOption looks for an NDP option of the given type. It returns the first six bytes of the option's value, or zeros if
+// the option is missing. ok is false if the options are malformed.
 func findOption(options []byte, kind byte) (value [6]byte, ok bool) {
 	for len(options) > 0 {
 		if len(options) < optionLen {

@@ -55,7 +55,8 @@ func TestNodeThatIsCutOffIsAvoided(t *testing.T) {
 	}
 }
 
-// Gossip cannot tell whether the other node has died, or this one is cut off. The routers know.
+// Gossip cannot tell whether the other node has died, or this one is cut off. So this node announces its routes with a lower
+// preference, and routers use them only if the other node's BGP session is down.
 func TestNodeWithAFaultIsOnlyAFallbackForLostNodes(t *testing.T) {
 	prefix := netip.PrefixFrom(shopAddress, shopAddress.BitLen())
 	for fault, set := range map[string]func(*network.Health){
