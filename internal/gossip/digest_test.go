@@ -3,7 +3,6 @@ package gossip
 import (
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/go-kit/log"
@@ -11,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"heraldlb.io/herald/e2etest/virtual"
-	"heraldlb.io/herald/internal/idle"
 )
 
 func TestDifferentDigestsLeadToExchanges(t *testing.T) {
@@ -92,21 +90,23 @@ func TestMissedClaimsArriveSoon(t *testing.T) {
 }
 
 func TestLostClaimIsRepeatedBeforeTheDigestsShowIt(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		n := newNetwork(t)
-		ms := n.three()
-		n.partition(ms[:1], ms[1:])
-		ms[0].Claim([]Claim{claimOf(vip, "n1", 7)})
-		synctest.Wait()
-		n.heal()
-		if got := held(ms[1].claims); got != "" {
-			t.Fatalf("the first packet was not lost: n2 has %q", got)
-		}
-		time.Sleep(idle.Tick + time.Millisecond)
-		if got, want := held(ms[1].claims), vip.String()+":n1@7 "; got != want {
-			t.Errorf("n2 has %q, want %q", got, want)
-		}
-	})
+	for _, lost := range []int{1, 2} {
+		virtual.Test(t, func(t *testing.T) {
+			n := newNetwork(t)
+			ms := n.three()
+			n.partition(ms[:1], ms[1:])
+			ms[0].Claim([]Claim{claimOf(vip, "n1", 7)})
+			time.Sleep(time.Duration(lost)*repeatClaims - time.Millisecond)
+			n.heal()
+			if got := held(ms[1].claims); got != "" {
+				t.Fatalf("not all of %d packets were lost: n2 has %q", lost, got)
+			}
+			time.Sleep(2 * time.Millisecond)
+			if got, want := held(ms[1].claims), vip.String()+":n1@7 "; got != want {
+				t.Errorf("after %d lost packets, n2 has %q, want %q", lost, got, want)
+			}
+		})
+	}
 }
 
 func TestMissedClaimIsPassedOnToTheFormerOwner(t *testing.T) {

@@ -22,6 +22,9 @@ const (
 	// directSize is the maximum size of a direct message. The difference to packetSize is more than memberlist adds,
 	// except for the label. The label fits into what packetSize leaves of the minimum MTU.
 	directSize = packetSize - 100
+
+	// repeatClaims is the time between two copies of a packet with claims.
+	repeatClaims = idle.Tick / 2
 )
 
 // Claim stores claims and sends those that win to all members. TakeClaims returns the winner if a claim loses, and the
@@ -58,7 +61,8 @@ func (r *Ring) sendPending(ctx context.Context, ml *memberlist.Memberlist) {
 }
 
 // sendClaims sends the new claims of this member. An heir that misses one would claim the address too, before the digests show
-// the loss. So the first packet is sent twice, and also to members that are away: a speaker that hangs reads it when it resumes.
+// the loss. So the first packet is sent three times, like an ARP probe. It also goes to members that are away: a speaker that
+// hangs reads it when it resumes.
 func (r *Ring) sendClaims(ml *memberlist.Memberlist, peers []memberlist.Address) {
 	first := r.claims.next(directSize)
 	if first == nil {
@@ -66,7 +70,8 @@ func (r *Ring) sendClaims(ml *memberlist.Memberlist, peers []memberlist.Address)
 	}
 	sendFirst := func() { send(ml, slices.Concat(r.others(), r.absences.addresses()), first) }
 	sendFirst()
-	time.AfterFunc(idle.Tick, sendFirst)
+	time.AfterFunc(repeatClaims, sendFirst)
+	time.AfterFunc(2*repeatClaims, sendFirst)
 	for b := r.claims.next(directSize); b != nil; b = r.claims.next(directSize) {
 		send(ml, peers[:min(len(peers), burstPeers)], b)
 	}
