@@ -109,18 +109,20 @@ func TestLostClaimIsRepeatedBeforeTheDigestsShowIt(t *testing.T) {
 	}
 }
 
-func TestMissedClaimIsPassedOnToTheFormerOwner(t *testing.T) {
+func TestMissedClaimIsPassedOnToTheFormerAndTheNewOwner(t *testing.T) {
+	own := netip.MustParseAddr("2001:db8::51")
 	for _, tc := range []struct {
 		name   string
 		missed Claim
 		want   string // the member to contact
 	}{
 		{"the address has moved", claimOf(vip, "n3", 5), "n2"},
+		{"it has left this member", claimOf(own, "n2", 5), "n2"},
 		{"the owner has claimed it again", claimOf(vip, "n2", 5), ""},
 		{"the claim is outdated", claimOf(vip, "n3", 2), ""},
 		{"the address is new", claimOf(vip.Next(), "n3", 3), ""},
 	} {
-		r := ringWith(message(claims(claimOf(vip, "n2", 3))))
+		r := ringWith(message(claims(claimOf(vip, "n2", 3), claimOf(own, "n1", 3))))
 		r.membership.NotifyJoin(&memberlist.Node{Name: "n2", Addr: []byte{192, 0, 2, 12}, Port: 7947})
 		r.handleFullState(message(claims(tc.missed)))
 		var got memberlist.Address

@@ -113,20 +113,21 @@ func (r *Ring) claimsChanged() {
 	idle.Notify(r.changed)
 }
 
-// handleFullState processes the state of another member. If it has a claim that this member has missed, the former owner may
-// have missed it too, and would go on answering. So this member passes the state on to it.
+// handleFullState processes the state of another member. If it has a claim that this member has missed, others may have missed it
+// too. So this member passes the state on to the former owner, which would go on answering. The former owner passes it on to the
+// new one, because no node would answer meanwhile.
 func (r *Ring) handleFullState(b []byte) {
-	formerOwners := r.handleMessage(b)
+	toInform := r.handleMessage(b)
 	for _, peer := range r.others() {
-		if slices.Contains(formerOwners, peer.Name) {
+		if slices.Contains(toInform, peer.Name) {
 			r.membership.requestExchange(peer)
 		}
 	}
 }
 
-// handleMessage processes a message of another member, from a packet or an exchange of full states. It returns the nodes that
-// have lost an address by its claims.
-func (r *Ring) handleMessage(b []byte) (formerOwners []string) {
+// handleMessage processes a message of another member, from a packet or an exchange of full states. For each address that its
+// claims move, it returns the former owner, or the new one if this member is the former.
+func (r *Ring) handleMessage(b []byte) (toInform []string) {
 	all, err := sections(b)
 	news := false
 	for _, s := range all {
@@ -136,8 +137,10 @@ func (r *Ring) handleMessage(b []byte) (formerOwners []string) {
 				switch v, loser := r.claims.merge(c); v {
 				case claimTaken:
 					news = true
-					if loser != "" {
-						formerOwners = append(formerOwners, loser)
+					if loser == r.cfg.Node {
+						toInform = append(toInform, c.Node)
+					} else if loser != "" {
+						toInform = append(toInform, loser)
 					}
 				case claimInvalid, claimExcess:
 					r.metrics.rejected.WithLabelValues(string(v)).Inc()
@@ -166,7 +169,7 @@ func (r *Ring) handleMessage(b []byte) (formerOwners []string) {
 	if news {
 		r.claimsChanged()
 	}
-	return formerOwners
+	return toInform
 }
 
 func (r *Ring) fullState() []byte {
