@@ -211,11 +211,11 @@ func (p *process) run(ctx context.Context, last kube.LastReport) {
 	loop.Run(ctx)
 }
 
-// ending is what speaker.Cluster.Ending finds out. It needs the API server. It takes the lock.
+// ending is what speaker.Cluster.Ending finds out. It needs the API server, and fails while the speaker hangs. It takes the lock.
 func (p *process) ending() (why steering.Ending) {
 	time.Sleep(watchDelay())
 	p.w.locked(func() {
-		if p.has(script.Halt) && p.reachesAPI() {
+		if p.has(script.Halt) && p.reachesAPI() && !p.paused {
 			missesIt := func(o *node) bool { return p.alive.Err() != nil || !o.takesPart() || !o.internal.reaches(p.internal) }
 			why, p.warned = steering.Shutdown, slices.DeleteFunc(slices.Clone(p.w.nodes), missesIt)
 		}
