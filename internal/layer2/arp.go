@@ -60,7 +60,7 @@ func parseARP(frame []byte) (m message, ok bool) {
 		// A probe is a broadcast. Switches that track hosts, such as Cisco's, send the same packet to single hosts to
 		// check their addresses.
 		m.probe = sender.IsUnspecified() && frame[0]&1 != 0
-		m.bySpeaker = m.probe && bytes.HasPrefix(frame[arpFrameLen:], speakerMark[:])
+		m.bySpeaker = bytes.HasPrefix(frame[arpFrameLen:], speakerMark[:])
 	}
 	return m, (op == arpRequest || op == arpReply) && m.from.IsUnicast()
 }

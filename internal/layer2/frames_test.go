@@ -234,7 +234,7 @@ func TestProbesOfSpeakersDifferFromOthers(t *testing.T) {
 	padded := func(frame []byte) []byte { return append(frame, make([]byte, 60-len(frame))...) }
 	group := solicitedNode(six)
 	ofLinux := appendNDP(nil, groupMAC(group), hw(strange), netip.IPv6Unspecified(), group,
-		neighborSolicitation, 0, six, nonceOption, [6]byte{1, 2, 3, 4, 5, 6})
+		neighborSolicitation, 0, six, ndpOption{nonceOption, [6]byte{1, 2, 3, 4, 5, 6}})
 	for _, c := range []struct {
 		name      string
 		frame     []byte
@@ -247,6 +247,19 @@ func TestProbesOfSpeakersDifferFromOthers(t *testing.T) {
 	} {
 		if m, ok := parse(c.frame); !ok || !m.probe || m.bySpeaker != c.bySpeaker {
 			t.Errorf("%s: got %+v, %t, want a probe with bySpeaker %t", c.name, m, ok, c.bySpeaker)
+		}
+	}
+}
+
+func TestMarkedRequestIsAnOrdinaryOneWithTheMark(t *testing.T) {
+	for _, addr := range []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")} {
+		want := message{from: hw(strange), claimed: addr.Next(), requested: addr}
+		if got, ok := parse(request(nil, MAC{}, hw(strange), addr.Next(), addr)); !ok || got != want {
+			t.Errorf("without the mark: got %+v, %t, want %+v", got, ok, want)
+		}
+		want.bySpeaker = true
+		if got, ok := parse(markedRequest(nil, MAC{}, hw(strange), addr.Next(), addr)); !ok || got != want {
+			t.Errorf("with the mark: got %+v, %t, want %+v", got, ok, want)
 		}
 	}
 }

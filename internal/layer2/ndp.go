@@ -79,12 +79,11 @@ func parseNDP(frame []byte) (m message, ok bool) {
 	} else {
 		option = sourceLinkLayerOption
 		m.requested, m.probe = target, sender.IsUnspecified()
-		if m.probe {
-			nonce, _ := findOption(body[ndpBodyLen:], nonceOption)
-			m.bySpeaker = nonce == speakerMark
-		} else {
+		if !m.probe {
 			m.claimed = sender
 		}
+		nonce, _ := findOption(body[ndpBodyLen:], nonceOption)
+		m.bySpeaker = nonce == speakerMark
 	}
 	value, ok := findOption(body[ndpBodyLen:], option)
 	mac := MAC(value)
@@ -122,17 +121,20 @@ func findOption(options []byte, kind byte) (value [6]byte, ok bool) {
 // address itself. This requires no other address on the interface, and switches that check source addresses learn the
 // new binding from it.
 func unsolicitedNA(b []byte, source, mac MAC, addr netip.Addr) []byte {
-	return appendNDP(b, allNodesMAC, source, addr, allNodes, neighborAdvertisement, naOverride, addr, targetLinkLayerOption, mac)
+	return appendNDP(b, allNodesMAC, source, addr, allNodes, neighborAdvertisement, naOverride, addr, ndpOption{targetLinkLayerOption, mac})
 }
 
-// appendNDP appends a frame to b, with one option unless option is 0.
+// ndpOption is an option of the smallest size.
+type ndpOption struct {
+	kind  byte
+	value [6]byte
+}
+
+// appendNDP appends a frame to b.
 func appendNDP(b []byte, toMAC, source MAC, from, to netip.Addr,
-	kind byte, flags uint32, target netip.Addr, option byte, value [6]byte,
+	kind byte, flags uint32, target netip.Addr, options ...ndpOption,
 ) []byte {
-	length := ndpBodyLen
-	if option != 0 {
-		length += optionLen
-	}
+	length := ndpBodyLen + len(options)*optionLen
 	b = append(b, toMAC[:]...)
 	b = append(b, source[:]...)
 	b = binary.BigEndian.AppendUint16(b, unix.ETH_P_IPV6)
@@ -144,9 +146,9 @@ func appendNDP(b []byte, toMAC, source MAC, from, to netip.Addr,
 	b = append(b, kind, 0, 0, 0)
 	b = binary.BigEndian.AppendUint32(b, flags)
 	b = append(b, a[:]...)
-	if option != 0 {
-		b = append(b, option, optionLen/8)
-		b = append(b, value[:]...)
+	for _, o := range options {
+		b = append(b, o.kind, optionLen/8)
+		b = append(b, o.value[:]...)
 	}
 	body := b[header+ipv6HeaderLen:]
 	// The addresses, the length and the protocol are the pseudo-header (RFC 4443, section 2.3).

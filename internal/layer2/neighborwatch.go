@@ -46,9 +46,6 @@ func (p *port) setPeers(all []Interface) {
 			routed = append(routed, h)
 		}
 	}
-	if len(peers) > len(p.peers) && p.uplink.gateway.isGone() {
-		p.checks.unwitnessed = true // the new node may have been taken for a client
-	}
 	p.peers = peers
 	p.neighbors.expect(peers)
 	p.uplink.setRouted(routed)
@@ -140,7 +137,8 @@ func (p *port) recordHeard(m message, sender origin, now time.Time) {
 		p.hooks.changed()
 	}
 	fromGateway := m.claimed.IsValid() && m.claimed == p.uplink.gateway.addr
-	_, fromClient := p.addrs[m.requested]
+	_, isForService := p.addrs[m.requested]
+	fromClient := isForService && !m.bySpeaker
 	mayBeNode := p.node.mayBeUnmet(sender) && p.uplink.gateway.addr.IsValid() && !fromClient
 	fromOutside := fromGateway || sender == outsider && !mayBeNode
 	if fromOutside {

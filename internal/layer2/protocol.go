@@ -57,7 +57,7 @@ type message struct {
 	claimed     netip.Addr // the address that is at from, or invalid
 	requested   netip.Addr // the address whose MAC is requested, or invalid
 	probe       bool       // the sender wants to use the requested address (RFC 5227, section 2.1.1; RFC 4862, section 5.4)
-	bySpeaker   bool       // the probe has the speakerMark
+	bySpeaker   bool       // the request has the speakerMark
 	unsolicited bool       // it announces the claimed address
 }
 
@@ -79,7 +79,7 @@ func answer(b []byte, source, mac MAC, m message) []byte {
 	case m.probe: // the sender has no address yet, so the answer goes to all nodes (RFC 4861, section 7.2.4)
 		return unsolicitedNA(b, source, mac, m.requested)
 	}
-	return appendNDP(b, m.from, source, m.requested, m.claimed, neighborAdvertisement, naSolicited|naOverride, m.requested, targetLinkLayerOption, mac)
+	return appendNDP(b, m.from, source, m.requested, m.claimed, neighborAdvertisement, naSolicited|naOverride, m.requested, ndpOption{targetLinkLayerOption, mac})
 }
 
 // announcement appends the nth announcement of an address. With IPv4, it is a request if n is even, which is the ARP
@@ -95,8 +95,8 @@ func announcement(b []byte, mac MAC, addr netip.Addr, n int) []byte {
 	return appendARP(b, broadcast, mac, arpReply, mac, addr, mac, addr)
 }
 
-// speakerMark tells the probes of speakers from those of other hosts if the sender's MAC is unknown. It is the padding of an
-// ARP probe, and the nonce of a solicitation (RFC 7527, section 4.1).
+// speakerMark tells the requests of speakers from those of other hosts if the sender's MAC is unknown. It is the padding of an
+// ARP request, and the nonce of a solicitation (RFC 7527, section 4.1).
 var speakerMark = [6]byte([]byte("herald"))
 
 // probe appends a request that does not change the receivers' neighbor tables (RFC 5227, section 2.1.1; RFC 4862,
@@ -106,12 +106,12 @@ func probe(b []byte, mac MAC, addr netip.Addr) []byte {
 		return append(appendARP(b, broadcast, mac, arpRequest, mac, netip.IPv4Unspecified(), MAC{}, addr), speakerMark[:]...)
 	}
 	group := solicitedNode(addr)
-	return appendNDP(b, groupMAC(group), mac, netip.IPv6Unspecified(), group, neighborSolicitation, 0, addr, nonceOption, speakerMark)
+	return appendNDP(b, groupMAC(group), mac, netip.IPv6Unspecified(), group, neighborSolicitation, 0, addr, ndpOption{nonceOption, speakerMark})
 }
 
 // request appends an ordinary request for an address, sent from an address of this node. It goes to a single host, or to
 // all if to is the zero MAC.
-func request(b []byte, to, mac MAC, from, addr netip.Addr) []byte {
+func request(b []byte, to, mac MAC, from, addr netip.Addr, more ...ndpOption) []byte {
 	if addr.Is4() {
 		if to == (MAC{}) {
 			to = broadcast
@@ -123,7 +123,16 @@ func request(b []byte, to, mac MAC, from, addr netip.Addr) []byte {
 		toIP = solicitedNode(addr)
 		to = groupMAC(toIP)
 	}
-	return appendNDP(b, to, mac, from, toIP, neighborSolicitation, 0, addr, sourceLinkLayerOption, mac)
+	options := append([]ndpOption{{sourceLinkLayerOption, mac}}, more...)
+	return appendNDP(b, to, mac, from, toIP, neighborSolicitation, 0, addr, options...)
+}
+
+// markedRequest appends a request with the speakerMark, so that a node that has the address does not take the sender for a client.
+func markedRequest(b []byte, to, mac MAC, from, addr netip.Addr) []byte {
+	if addr.Is4() {
+		return append(request(b, to, mac, from, addr), speakerMark[:]...)
+	}
+	return request(b, to, mac, from, addr, ndpOption{nonceOption, speakerMark})
 }
 
 // introduction appends an announcement of this node's own address to a single host.
@@ -131,5 +140,5 @@ func introduction(b []byte, to, mac MAC, addr netip.Addr) []byte {
 	if addr.Is4() {
 		return appendARP(b, to, mac, arpRequest, mac, addr, MAC{}, addr)
 	}
-	return appendNDP(b, to, mac, addr, allNodes, neighborAdvertisement, 0, addr, targetLinkLayerOption, mac)
+	return appendNDP(b, to, mac, addr, allNodes, neighborAdvertisement, 0, addr, ndpOption{targetLinkLayerOption, mac})
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // maxFrameLen is the length of the longest frame that we send.
-const maxFrameLen = ndpFrameLen + optionLen
+const maxFrameLen = ndpFrameLen + 2*optionLen
 
 // send sends what the queue returns until ctx is done.
 func (p *port) send(ctx context.Context) {
@@ -182,7 +182,7 @@ func (p *port) probeFrame(addr netip.Addr, takes bool, to MAC, b []byte) []byte 
 		from := source(p.own, addr)
 		p.mu.RUnlock()
 		if from.IsValid() {
-			return request(b, to, p.link.MAC, from, addr)
+			return markedRequest(b, to, p.link.MAC, from, addr)
 		}
 	}
 	return probe(b, p.link.MAC, addr)
@@ -222,7 +222,7 @@ func (p *port) handle(m message) (mac MAC, answer bool) {
 	p.mu.Lock()
 	p.recordRun(now)
 	if sender != self {
-		p.recordHeard(message{from: m.from, claimed: m.claimed, requested: m.requested}, sender, now)
+		p.recordHeard(message{from: m.from, claimed: m.claimed, requested: m.requested, bySpeaker: m.bySpeaker}, sender, now)
 		if m.claimed.IsValid() {
 			begins, answered = p.handleClaim(m.claimed, m.from, sender, now)
 		}

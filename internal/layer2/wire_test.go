@@ -53,7 +53,7 @@ func (w *wire) askARP(sender, target string, to net.HardwareAddr) {
 
 func (w *wire) askNDP(sender, target string, toIP netip.Addr, to net.HardwareAddr) {
 	w.t.Helper()
-	w.send(appendNDP(nil, hw(to), hw(w.mac), netip.MustParseAddr(sender), toIP, neighborSolicitation, 0, netip.MustParseAddr(target), 0, MAC{}))
+	w.send(appendNDP(nil, hw(to), hw(w.mac), netip.MustParseAddr(sender), toIP, neighborSolicitation, 0, netip.MustParseAddr(target)))
 }
 
 // answersBefore returns how often requests for addr were answered so far. To know that earlier requests are handled, it
