@@ -89,6 +89,11 @@ var limits = []*limit{
 		[]Rule{Unanswered}, (*service).startsBehindUplink,
 	},
 	{
+		excuse.Limit{Name: "an heir loses its uplink", Most: 500 * time.Millisecond, Page: "ownership.md",
+			Quote: "An heir needs up to a second to find that its uplink has failed"},
+		[]Rule{Unanswered, Unserved}, (*service).hasHeirBehindUplink,
+	},
+	{
 		excuse.Limit{Name: "an heir has lost the API server", Most: 3 * time.Second, Page: "ownership.md",
 			Quote: "An heir that has lost the API server may not know that it is one"},
 		[]Rule{Unanswered, Unserved}, (*service).hasOutdatedHeir,
@@ -213,6 +218,13 @@ func (s *service) isBehindUplink() bool {
 
 func (s *service) startsBehindUplink() bool {
 	return s.owner != nil && s.owner.speaks() && s.owner.lan.island() != nil && s.w.now()-s.owner.process.started <= time.Second
+}
+
+// hasHeirBehindUplink reports whether the address must move, and another node has lost its uplink too recently to know it.
+func (s *service) hasHeirBehindUplink() bool {
+	return s.mayMove() && slices.ContainsFunc(s.w.nodes, func(n *node) bool {
+		return n != s.owner && n.speaks() && n.lan.island() != nil && time.Since(n.hit) <= 2*time.Second
+	})
 }
 
 func (s *service) wasKilled() bool {
