@@ -197,9 +197,13 @@ func (s *service) hasOutdatedHeir() bool {
 	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return s.couldGoTo(n) && n.isOutdated() })
 }
 
-// hasRival reports whether a cache names a node that has announced the address together with its new owner.
+// hasRival reports whether a cache names a node that has announced the address together with its owner, which may be new or have
+// claimed it back.
 func (s *service) hasRival() bool {
-	hasAnnouncedToo := func(n *node) bool { return n != s.owner && s.announced[n].Sub(s.since).Abs() <= lookInterval }
+	hasAnnouncedToo := func(n *node) bool {
+		gap := min(s.announced[n].Sub(s.since).Abs(), s.announced[n].Sub(s.announced[s.owner]).Abs())
+		return n != s.owner && !s.announced[n].IsZero() && gap <= lookInterval
+	}
 	return slices.ContainsFunc(s.cached(), hasAnnouncedToo)
 }
 
