@@ -67,7 +67,7 @@ func (p *port) handleClaim(addr netip.Addr, mac MAC, sender origin, now time.Tim
 	case outranks(mac, st.mac) && (p.node.hasLost(mac) || mayBeUnmetNode && p.queue.hasJustArrived(addr)):
 		return p.yield(addr, mac, sender, now), answered
 	case p.node.hasLost(mac) || mayBeUnmetNode:
-		p.queue.challenge(addr, mac) // it may take this node for a host outside the cluster
+		p.queue.challenge(addr, mac, now) // it may take this node for a host outside the cluster
 	}
 	if sender != outsider {
 		// Another node's claim is no conflict: gossip settles it. If this node stays, the neighbors must hear it last.

@@ -169,9 +169,9 @@ func (q *queue) defend(addr netip.Addr, now time.Time) {
 }
 
 // retake announces an address as if it had just been taken over, unless its announcements are under way. Then the next one comes
-// soon, but not at once, or two nodes would fill the link. A probe follows it.
+// soon. A probe follows it.
 func (q *queue) retake(addr netip.Addr, now time.Time) {
-	s, soon := subject{addr: addr}, now.Add(2*probeInterval)
+	s, soon := subject{addr: addr}, now.Add(rivalDelay)
 	switch e, ok := q.entries[s]; {
 	case !ok || e.quiet || e.class == refresh:
 		q.add(addr, now)
@@ -189,10 +189,12 @@ func (q *queue) hasten(addr netip.Addr, now time.Time) {
 	}
 }
 
-// challenge notes that a node outside of gossip answers for an address too. A probe follows the next announcement.
-func (q *queue) challenge(addr netip.Addr, rival MAC) {
+// challenge announces an address soon, because a node outside of gossip answers for it too. A probe follows. If the rival has the
+// majority, its own probe comes first.
+func (q *queue) challenge(addr netip.Addr, rival MAC, now time.Time) {
 	if e, ok := q.entries[subject{addr: addr}]; ok {
-		e.rival = rival
+		q.refreshAt(e, now.Add(rivalDelay))
+		e.rival, e.early = rival, now.Add(q.jitter(settleInterval))
 	}
 }
 

@@ -70,6 +70,10 @@ const (
 	// a conflict. Usually, the speakers agree on the owner in this time.
 	peersSettle = settleInterval / 2
 
+	// rivalDelay is how soon a node responds when a node outside of gossip announces its address. If both responded at once, they
+	// would fill the link.
+	rivalDelay = 2 * probeInterval
+
 	// hurry is how long an address is probed at short intervals after an answer. An owner that is cut off from the others
 	// gives it up as soon as it has noticed that. A node that stood in for the owner may have sent its last answer.
 	hurry = 2 * settleInterval
