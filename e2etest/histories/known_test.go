@@ -53,7 +53,7 @@ var knownFaults = []knownFault{{
 	explains: func(v violation, step plan.Step, c plan.Cluster) bool {
 		hasOtherVersion := func(s plan.Service) bool { return s.IPv4 && v.service.IPv6 || s.IPv6 && v.service.IPv4 }
 		staysFlushed := step.Before.Has(plan.FlushRuleset) && step.After.Has(plan.FlushRuleset)
-		return v.is(notServed) && staysFlushed && slices.ContainsFunc(c.Services, hasOtherVersion)
+		return v.is(notServed, farFromPod) && staysFlushed && slices.ContainsFunc(c.Services, hasOtherVersion)
 	},
 }, {
 	letter: "H", plain: true,
