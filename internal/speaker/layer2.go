@@ -115,19 +115,15 @@ func (l *layer2Part) update(c *changes) time.Time {
 	if c.ring || c.Nodes != nil {
 		l.announcer.SetUnmet(l.state.MissesUnmetNode())
 	}
-	suspected := l.ring.Suspected()
 	p := l.owner.Step(c.now, owner.Facts{
 		Answers: l.announcer.Answers(), Silent: l.announcer.Silent(), Checked: l.announcer.TakeChecked(), Conflicts: l.announcer.Conflicts(),
-		Suspected: suspected, Stopped: l.published.stopped,
+		Suspected: l.ring.Suspected(), Stopped: l.published.stopped,
 	})
 	c.steering = c.steering || p.Dead
 	for _, addr := range p.Decided {
 		c.announced[addr] = struct{}{}
 	}
-	if c.now.Before(l.state.Arrived.At.Add(cluster.Settling)) { // a member that returns passes on the suspicions of its side
-		suspected = nil
-	}
-	l.announcer.SetMinority(!l.state.SeesMajority(suspected...))
+	l.announcer.SetMinority(!l.state.SeesMajority())
 	l.apply(p, c)
 	l.recordConflicts(c)
 	return p.Wake
