@@ -45,9 +45,10 @@ type queue struct {
 	jitter            func(time.Duration) time.Duration
 	backlog           func() bool // reports whether received frames were not handled yet; may be nil
 
-	entries map[subject]*entry
-	due     [classes]byTime
-	free    time.Time // when the rate limit allows the next packet
+	entries      map[subject]*entry
+	due          [classes]byTime
+	free         time.Time // when the rate limit allows the next packet
+	lastReminder time.Time // when the last round of remind is due
 }
 
 // subject is an address of the port, or the address of a Question.
@@ -105,9 +106,14 @@ func (q *queue) add(addr netip.Addr, now time.Time) {
 	q.put(&entry{subject: subject{addr: addr}, at: now, class: takeover})
 }
 
-// keep adds an address whose place the neighbors know already. It is announced only as a refresh.
+// keep adds an address whose place the neighbors know already. It is announced only as a refresh, and in the last round of remind:
+// its owner's speaker may have stopped before the first one.
 func (q *queue) keep(addr netip.Addr, now time.Time) {
-	q.put(&entry{subject: subject{addr: addr}, at: now.Add(q.jitter(q.refresh)), class: refresh, n: len(repeats) + 1})
+	e := &entry{subject: subject{addr: addr}, at: now.Add(q.jitter(q.refresh)), class: refresh, n: len(repeats) + 1}
+	q.put(e)
+	if q.lastReminder.After(now) {
+		q.refreshAt(e, q.lastReminder)
+	}
 }
 
 // probe starts a number of probes for a subject at the time at. If no host answers, next returns a step that says so.
@@ -212,9 +218,10 @@ func (q *queue) refreshAt(e *entry, at time.Time) {
 // follows a second later, because a link that has just returned may lose the others.
 func (q *queue) remind(now time.Time) {
 	at := now.Add(q.jitter(settleInterval)) // by then, a member that has returned knows the owners
+	q.lastReminder = at.Add(settleInterval)
 	for _, e := range q.entries {
 		if e.class == refresh {
-			e.reminders, e.early = 2, at.Add(settleInterval)
+			e.reminders, e.early = 2, q.lastReminder
 		}
 		q.refreshAt(e, at)
 	}
