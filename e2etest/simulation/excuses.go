@@ -231,8 +231,9 @@ func (s *service) hasHeirBehindUplink() bool {
 	})
 }
 
+// wasKilled reports whether the owner has stopped without a warning. A speaker that hangs may not have sent its own yet.
 func (s *service) wasKilled() bool {
-	return s.owner != nil && s.owner.has(script.Halt) && len(s.owner.warned) < len(s.w.nodes)-1
+	return s.owner != nil && s.owner.has(script.Halt) && (len(s.owner.warned) < len(s.w.nodes)-1 || s.owner.has(script.Hang))
 }
 
 // hasReturningHeir reports whether a node could take the address that lacked its link or the majority a moment ago, or whose
