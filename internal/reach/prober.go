@@ -116,7 +116,10 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 		if s.Attempt != a { // the verdict remains until the next one, because most moves change nothing for clients
 			wasReached := good(s.connected.verdict) || s.connected.verdict == Unknown && a.Expected
 			s.guarded = a.Absent != "" && (s.guarded && s.Absent == a.Absent || wasReached)
-			s.Attempt, s.connected.next, s.found.next, s.answering, s.unanswered = a, soon, soon, 0, 0
+			if s.Ask = a.Ask; s.Attempt != a { // Ask alone changes when this node stops standing in, because of these failures
+				s.unanswered = 0
+			}
+			s.Attempt, s.connected.next, s.found.next, s.answering = a, soon, soon, 0
 			if s.guarded {
 				s.connected.next = now
 			}

@@ -230,7 +230,9 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 	c.New = p.decide(a, f, heir)
 	if c.New.Scope.IsStandIn() && successor == "" {
 		p.doubting[a] = struct{}{}
-		if p.isSilent(a) { // answers in the owner's name would keep a node outside of gossip from taking the address
+		// Answers in the owner's name would keep a node outside of gossip from taking the address. Without such a node, a failed
+		// check is no reason to stop: the owner may still serve other ports.
+		if p.isSilent(a) || a.failsOnOwner(p.stopped) && (len(p.cluster.Gone) > 0 || p.cluster.MissesUnmetNode()) {
 			c.New.StandIn, c.New.Scope = "", network.Scope{}
 		}
 	}

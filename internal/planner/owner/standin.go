@@ -41,11 +41,10 @@ func (p *Planner) successor(a *address) (node string, why election.Reason) {
 		return "", election.Fit
 	}
 	order := election.Order(a.addr, p.cluster.Candidates(a.addr))
-	served, hasStopped := p.stopped[a.claim.Node]
 	switch {
 	case len(order) == 0 || a.isSilentOn(order[0]):
 		return "", election.Fit
-	case hasStopped && !slices.Contains(served, a.addr):
+	case a.failsOnOwner(p.stopped):
 		why = election.ServicePathDown
 	case order[0] == p.self && p.isSilent(a):
 		why = election.LinkSilent
@@ -53,15 +52,22 @@ func (p *Planner) successor(a *address) (node string, why election.Reason) {
 	return order[0], why
 }
 
+// failsOnOwner reports whether the checks of an address fail through its absent owner. stopped is Facts.Stopped.
+func (a *address) failsOnOwner(stopped map[string][]netip.Addr) bool {
+	served, hasStopped := stopped[a.claim.Node]
+	return hasStopped && !slices.Contains(served, a.addr)
+}
+
 // readStopped reads which absent owners no longer serve.
 func (p *Planner) readStopped(nodes map[string][]netip.Addr) {
 	if maps.EqualFunc(p.stopped, nodes, slices.Equal) {
 		return
 	}
-	p.stopped = nodes
 	for addr, a := range p.addresses {
-		if _, hasStopped := nodes[a.claim.Node]; hasStopped {
+		_, hadStopped := p.stopped[a.claim.Node]
+		if _, hasStopped := nodes[a.claim.Node]; hasStopped || hadStopped {
 			p.dirty[addr] = struct{}{}
 		}
 	}
+	p.stopped = nodes
 }
