@@ -158,8 +158,10 @@ const (
 	viewMajority
 )
 
-// SeesMajority reports whether this node sees more than half of the cluster.
-func (s *State) SeesMajority() bool { return s.view == viewMajority }
+// SeesMajority reports whether this node sees more than half of the cluster, also if some members are lost.
+func (s *State) SeesMajority(without ...string) bool {
+	return s.view == viewMajority && (len(without) == 0 || s.countMembers(without) == viewMajority)
+}
 
 // OnGreaterSide reports whether this node is on the greater side of a partition, also if some members are lost. Of two halves,
 // one is.

@@ -115,18 +115,29 @@ func (l *layer2Part) update(c *changes) time.Time {
 	if c.ring || c.Nodes != nil {
 		l.announcer.SetUnmet(l.state.MissesUnmetNode())
 	}
+	suspected := l.ring.Suspected()
 	p := l.owner.Step(c.now, owner.Facts{
 		Answers: l.announcer.Answers(), Silent: l.announcer.Silent(), Checked: l.announcer.TakeChecked(), Conflicts: l.announcer.Conflicts(),
-		Suspected: l.ring.Suspected(), Stopped: l.published.stopped,
+		Suspected: suspected, Stopped: l.published.stopped,
 	})
 	c.steering = c.steering || p.Dead
 	for _, addr := range p.Decided {
 		c.announced[addr] = struct{}{}
 	}
-	l.announcer.SetMinority(!l.state.SeesMajority())
+	l.announcer.SetMinority(l.isInMinority(suspected, c.now))
 	l.apply(p, c)
 	l.recordConflicts(c)
 	return p.Wake
+}
+
+// isInMinority reports whether this node gives way to others on the link. Absent members count only while their kernels answer,
+// because gossip is slow to give them up. Other suspicions may be those of another side, which passes them on when it returns.
+func (l *layer2Part) isInMinority(suspected []string, now time.Time) bool {
+	if now.Before(l.state.Arrived.At.Add(cluster.Settling)) {
+		return !l.state.SeesMajority()
+	}
+	isPresent := func(node string) bool { return l.state.Fate(node) == cluster.Present }
+	return !l.state.SeesMajority(slices.DeleteFunc(slices.Clone(suspected), isPresent)...)
 }
 
 func (l *layer2Part) renewHealth(h *gossip.Health) {
