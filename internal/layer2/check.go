@@ -52,6 +52,13 @@ func (c *checks) trialOf(addr netip.Addr, now time.Time) *trial {
 	return c.trials[addr]
 }
 
+// forgetWitnesses is called after a pause. The frames that have waited meanwhile must not vouch for the next trials: the link may
+// have failed since. A trial that ends without a witness waits for one again.
+func (c *checks) forgetWitnesses() {
+	clear(c.trials)
+	c.unwitnessed = false
+}
+
 // TakeChecked returns the addresses that were found free since the last call.
 func (a *Announcer) TakeChecked() []netip.Addr {
 	a.mu.Lock()

@@ -54,6 +54,7 @@ func (p *port) send(ctx context.Context) {
 // held, before anything that relies on the port's state.
 func (p *port) recordRun(now time.Time) {
 	if now.Sub(p.lastRun) > maxPause {
+		p.checks.forgetWitnesses()
 		p.probeAll(now)
 	}
 	p.lastRun = now
