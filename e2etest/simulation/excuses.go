@@ -7,6 +7,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/excuse"
 	"heraldlb.io/herald/e2etest/simulation/script"
+	"heraldlb.io/herald/internal/cluster"
 )
 
 // limit is a documented case in which some rules do not hold for an address.
@@ -187,9 +188,12 @@ func (s *service) isMissedBy(n *node) bool {
 }
 
 // isOutdated reports whether a speaker has missed a change of a Node or of any Service. Both decide which node is next.
+// A change that is undone counts until the other speakers have read that too.
 func (n *node) isOutdated() bool {
 	misses := func(s *service) bool { return s.isMissedBy(n) }
-	missesNode := n.speaks() && !n.reachesAPI() && !reflect.DeepEqual(n.process.api.nodes, n.w.nodesInAPI())
+	differs := func(nodes map[string]cluster.Node) bool { return !reflect.DeepEqual(n.process.api.nodes, nodes) }
+	hasReadOthers := func(o *node) bool { return o.speaks() && o.reachesAPI() && differs(o.process.api.nodes) }
+	missesNode := n.speaks() && !n.reachesAPI() && (differs(n.w.nodesInAPI()) || slices.ContainsFunc(n.w.nodes, hasReadOthers))
 	return missesNode || slices.ContainsFunc(n.w.services, misses)
 }
 
@@ -308,7 +312,8 @@ func (s *service) lacksMajority() bool {
 func (n *node) seesMajority() bool {
 	seen := 0
 	for _, o := range n.w.nodes {
-		hasLeft := o.drained && !o.takesPart() || slices.Contains(o.warned, n)
+		hasJoinedSince := len(o.warned) > 0 && n.joined.Sub(n.w.start) >= o.attended
+		hasLeft := o.drained && !o.takesPart() || slices.Contains(o.warned, n) || hasJoinedSince
 		if o == n || n.internal.reaches(o.internal) && !o.abandoned && !hasLeft {
 			seen++
 		}
