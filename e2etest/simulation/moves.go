@@ -65,6 +65,8 @@ func (s *service) mayLeave(n *node) bool {
 	}
 	// A node that gossip has lost asks for that long. Other rules judge the gap.
 	lacksStandIn := n == s.owner && s.needsStandIn() && (time.Since(s.seen) >= 400*time.Millisecond || !s.isForwardedBy(n))
+	// A speaker that has missed the deletion of the Service may have taken the address, and then stopped.
+	failsChecks := s.deleted() && n.attended > 0 && !n.takesPart()
 	// Gossip probes the node of a speaker that has just stopped only once.
 	hasJustStopped := !n.takesPart() && n.attended > 0 && s.w.now()-n.attended <= 200*time.Millisecond
 	missesItsKernel := func(o *node) bool {
@@ -73,7 +75,7 @@ func (s *service) mayLeave(n *node) bool {
 	followsPods := s.local || s.w.script.Option != script.NoSteering
 	return slices.ContainsFunc(s.w.nodes, isConnectedBetter) ||
 		n.has(script.PowerOff, script.Pause, script.Halt, script.Cordon, script.Drain) ||
-		n.seemsDrained() || n.abandoned || lacksStandIn || slices.ContainsFunc(s.w.nodes, missesItsKernel) ||
+		n.seemsDrained() || n.abandoned || lacksStandIn || failsChecks || slices.ContainsFunc(s.w.nodes, missesItsKernel) ||
 		followsPods && !s.hasPodOn(n) || !slices.ContainsFunc(s.pods, pod.runs)
 }
 
