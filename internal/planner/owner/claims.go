@@ -141,7 +141,8 @@ func (p *Planner) keeper(a *address, now time.Time) string {
 	if owner != p.self {
 		hasServed = !now.Before(p.cluster.Rejoined.Add(cluster.PartingTime)) && p.cluster.Fate(owner) != cluster.Lost
 	}
-	if !hasServed || p.fieldOf(a).Judge(owner, a.electorate.Rebalance).Why != election.Fit {
+	const rebalance = false // a preferred node takes the address from the owner afterwards
+	if !hasServed || p.fieldOf(a).Judge(owner, rebalance).Why != election.Fit {
 		return ""
 	}
 	return owner
