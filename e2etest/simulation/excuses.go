@@ -171,6 +171,9 @@ func (s *service) isMissed() bool {
 	if s.needsStandIn() || slices.ContainsFunc(s.named, func(n *node) bool { return !n.takesPart() }) {
 		return slices.ContainsFunc(s.w.nodes, (*node).isOutdated)
 	}
+	if s.wasTakenWithoutStandIn() {
+		return true
+	}
 	involved := slices.Concat(s.named, s.cached(), []*node{s.owner})
 	for n, named := range s.apart {
 		if s.isNew && named.After(s.since) { // its claim may have won meanwhile
@@ -181,6 +184,16 @@ func (s *service) isMissed() bool {
 		involved = append(slices.Clip(involved), former) // the owner has answered before it knew of that claim
 	}
 	return slices.ContainsFunc(involved, s.isMissedBy) || s.allCandidates(s.isMissedBy)
+}
+
+// wasTakenWithoutStandIn reports whether the address has crossed a partition because its former owner is away, and a speaker on that
+// side has missed the Service.
+func (s *service) wasTakenWithoutStandIn() bool {
+	former := s.former.owner
+	if former == nil || former.takesPart() || former.internal.reaches(s.owner.internal) {
+		return false
+	}
+	return slices.ContainsFunc(s.w.nodes, func(n *node) bool { return n.internal.reaches(former.internal) && s.isMissedBy(n) })
 }
 
 func (s *service) isMissedBy(n *node) bool {
