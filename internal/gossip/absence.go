@@ -485,11 +485,12 @@ func (s *absences) handleReport(b []byte) error {
 	return nil
 }
 
-// isNews reports whether a reported absence is news. It is not if the member is unexpected, available, or known to be
-// away, or if this absence has already ended.
+// isNews reports whether a reported absence is news. It is not if the member is unexpected, available, draining, or known
+// to be away, or if this absence has already ended.
 func (s *absences) isNews(m record, until time.Time) bool {
-	return s.wants(m.Node) && s.of(m.Node) == nil && isAvailable(m.Member) && !isAvailable(s.members[m.Node].Member) && time.Until(until) > 0 &&
-		(m.instance == 0 || s.ended[m.Node] != m.instance)
+	known := s.members[m.Node].Member
+	return s.wants(m.Node) && s.of(m.Node) == nil && isAvailable(m.Member) && !isAvailable(known) && !known.Health.Draining &&
+		time.Until(until) > 0 && (m.instance == 0 || s.ended[m.Node] != m.instance)
 }
 
 func (s *absences) accept(m record, until time.Time) {

@@ -255,6 +255,15 @@ func TestReportedAbsence(t *testing.T) {
 			{"it reports an interface", returns(2), "alive"},
 			{"an old report arrives", report(1), "alive"},
 		},
+		"a report does not undo the warning of a shutdown": {
+			{"it restarts", func(r *Ring) {
+				reportMeta(r, "n2", meta{Health: Health{Interfaces: eth0, Restarting: true}, instance: 1})
+			}, "away"},
+			{"it shuts down", func(r *Ring) {
+				reportMeta(r, "n2", meta{Health: Health{Interfaces: eth0, Draining: true}, instance: 1})
+			}, "alive"},
+			{"an old report arrives", report(1), "alive"},
+		},
 		"a report is ignored if the member returns while its node is probed": {
 			{"others report it, and it reports an interface", func(r *Ring) { reportAbsence(r, "n2", 1, grace); returns(2)(r); time.Sleep(2 * probeTime) }, "alive"},
 		},
