@@ -272,7 +272,7 @@ func (s *service) hasFlappingOwner() bool {
 
 // meetsClaim reports whether a partition has just healed in which an owner lacked the majority, or lost the earlier claims by a
 // restart. Either it took the address meanwhile, or a node on the other side did, or could while the owner had no link.
-// The judges see the move only when clients reach a node again.
+// An owner without a link cannot reject that claim either. The judges see the move only when clients reach a node again.
 func (s *service) meetsClaim(t tenure) bool {
 	return t.owner != nil && slices.ContainsFunc(s.w.nodes, func(n *node) bool {
 		gap := t.owner.apartFrom[n]
@@ -280,7 +280,8 @@ func (s *service) meetsClaim(t tenure) bool {
 		hasHealed := n != t.owner && t.seen.Sub(gap.last) <= aftermath && (meetsOnLink || t.owner.internal.reaches(n.internal))
 		wasInDoubt := gap.beganBy(t.owner.doubtful) || gap.beganBy(t.owner.joined)
 		wasTaken := slices.ContainsFunc([]time.Time{t.since, t.owner.joined, t.owner.offline, s.apart[n], s.announced[n]}, gap.beganBy)
-		return hasHealed && wasInDoubt && wasTaken
+		cannotReject := gap.beganBy(s.announced[n]) && !t.owner.offline.Before(gap.last)
+		return hasHealed && (wasInDoubt && wasTaken || cannotReject)
 	})
 }
 
