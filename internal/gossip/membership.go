@@ -68,7 +68,9 @@ func (s *membership) NotifyUpdate(n *memberlist.Node) {
 	}
 	m.addKnown(known)
 	s.update(m)
-	if m.excerptOnly { // for example after a partition
+	// After a partition, this member may learn of another one from a third, without the claims of its side.
+	hasReturned := !alive && !m.starting && s.notReady == nil && s.isMonitor(n.Name)
+	if m.excerptOnly || hasReturned {
 		s.requestExchange(n.FullAddress())
 	}
 	s.count()
