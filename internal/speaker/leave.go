@@ -40,6 +40,7 @@ func (l *Loop) leave() {
 		l.leaveParts(bgp.Restart)
 		if l.ending() == steering.Shutdown && hasPeers() { // one may have joined meanwhile
 			l.reportShutdown()
+			l.noteLateDrain()
 		}
 		return
 	}
@@ -83,6 +84,13 @@ func (l *Loop) reportShutdown() {
 	h.Restarting, h.Draining = false, true
 	l.setHealth(h)
 	time.Sleep(cluster.NewsTime)
+}
+
+// noteLateDrain has the node's connections reset if its cordon, or the kubelet's report of the shutdown, has arrived after the signal.
+func (l *Loop) noteLateDrain() {
+	l.readCluster()
+	l.draining = !l.state.Nodes[l.node].Restarts()
+	partOf[*steeringPart](l).updateKept()
 }
 
 func (l *Loop) leaveParts(d bgp.Departure) {
