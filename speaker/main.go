@@ -222,7 +222,7 @@ func (p *process) serveProbes() {
 func (p *process) readCluster(ctx context.Context) (netip.AddrPort, error) {
 	notJoined := errors.New("announce: not announcing until the gossip cluster is joined") // if ready, a rolling update would go on with the next node
 	p.ready.set(func() error { return cmp.Or(p.cluster.Ready(), notJoined) }, p.layer2.Ready)
-	if err := p.cluster.Read(ctx); err != nil {
+	if err := p.watchCluster(ctx); err != nil {
 		return netip.AddrPort{}, err
 	}
 	pods, err := p.client.SpeakerPods(ctx, p.Namespace)
@@ -236,6 +236,15 @@ func (p *process) readCluster(ctx context.Context) (netip.AddrPort, error) {
 	return p.cluster.GossipAddr(ctx, p.bind, func(why error) {
 		p.ready.set(func() error { return why }, p.layer2.Ready)
 	})
+}
+
+// watchCluster returns when the cluster has been read once, or when ctx is done. After that reading, the watches outlive ctx: a
+// speaker that stops must still learn that its node is cordoned or shuts down.
+func (p *process) watchCluster(ctx context.Context) error {
+	watches, abort := context.WithCancel(p.parts)
+	keepWatching := context.AfterFunc(ctx, abort)
+	defer keepWatching()
+	return p.cluster.Read(watches)
 }
 
 // join starts to look for the gossip cluster, and to check this node's service proxy for the other members.
