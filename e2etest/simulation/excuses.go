@@ -294,7 +294,7 @@ func (s *service) allCandidates(is func(*node) bool) bool {
 // awaitsSpeakers reports whether all speakers that could take the address found it unserved, and one has just started.
 func (s *service) awaitsSpeakers() bool {
 	foundItUnserved := func(n *node) bool {
-		return s.served <= max(n.process.started, n.joined.Sub(s.w.start)) || s.ownerHasLeft()
+		return s.served <= n.joined.Sub(s.w.start) || s.ownerHasLeft()
 	}
 	hasJustStarted := func(n *node) bool {
 		hasResumed := time.Since(n.apartFrom[n].last) <= firstAnswer

@@ -158,7 +158,7 @@ type process struct {
 func (n *node) start() {
 	p := &process{node: n, started: n.w.now(), resumed: sync.NewCond(&n.w.mu), linksChanged: func() {}}
 	n.process, p.api = p, newAPIClient(p)
-	n.warned, p.isReady = nil, func() bool { return false }
+	n.warned, n.joined, p.isReady = nil, time.Now(), func() bool { return false }
 	p.alive, p.end = context.WithCancel(context.Background())
 	ctx, terminate := context.WithCancel(p.alive)
 	p.terminate = terminate
