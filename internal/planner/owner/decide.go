@@ -212,7 +212,8 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 		take, hasTurn = p.mayClaim(a, why, now) || take, needsEvidence(why)
 	}
 	if successor == p.self && p.mayAct(a) && !take {
-		if take = fault != election.Fit && knowsItsLink; take {
+		hasFailed := fault != election.Fit && knowsItsLink
+		if take = hasFailed && (fault != election.LinkSilent || a.isUntaken(p.cluster, p.answers[a.addr])); take {
 			why = fault
 		} else {
 			p.doubting[a] = struct{}{}
@@ -228,11 +229,11 @@ func (p *Planner) elect(a *address, now time.Time, c *Change, out *Plan) (hasTur
 		a.vacant, heir = nil, ""
 	}
 	c.New = p.decide(a, f, heir)
-	if c.New.Scope.IsStandIn() && successor == "" {
+	if c.New.Scope.IsStandIn() {
 		p.doubting[a] = struct{}{}
 		// Answers in the owner's name would keep a node outside of gossip from taking the address. Without such a node, a failed
 		// check is no reason to stop: the owner may still serve other ports.
-		if p.isSilent(a) || a.failsOnOwner(p.stopped) && (len(p.cluster.Gone) > 0 || p.cluster.MissesUnmetNode()) {
+		if p.isSilent(a) || successor == "" && a.failsOnOwner(p.stopped) && (len(p.cluster.Gone) > 0 || p.cluster.MissesUnmetNode()) {
 			c.New.StandIn, c.New.Scope = "", network.Scope{}
 		}
 	}

@@ -80,7 +80,7 @@ func (p *Planner) readAnswers(answers map[netip.Addr]network.Answer) {
 	before := p.answers
 	p.answers = answers
 	owners := map[string]struct{}{}
-	for a := range p.timed {
+	for a := range p.doubting {
 		was, is := before[a.addr], answers[a.addr]
 		if !a.question.Addr.IsValid() || was == is {
 			continue
@@ -90,7 +90,7 @@ func (p *Planner) readAnswers(answers map[netip.Addr]network.Answer) {
 			g.Answers = a.addr
 		}
 	}
-	for a := range p.timed {
+	for a := range p.doubting {
 		if _, news := owners[a.claim.Node]; news {
 			p.dirty[a.addr] = struct{}{}
 		}
@@ -104,7 +104,7 @@ func (p *Planner) openQuestions() (out []network.Question) {
 			out = append(out, probe)
 		}
 	}
-	for a := range p.timed {
+	for a := range p.doubting {
 		if a.question.Addr.IsValid() {
 			out = append(out, a.question)
 		}

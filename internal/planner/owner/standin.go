@@ -52,6 +52,16 @@ func (p *Planner) successor(a *address) (node string, why election.Reason) {
 	return order[0], why
 }
 
+// isUntaken reports whether no other heir has replaced the absent owner. Without the majority, only an answer of the link can
+// tell. If there is none yet, it notes the question.
+func (a *address) isUntaken(s *cluster.State, answer network.Answer) bool {
+	if s.SeesMajority() || answer.Free {
+		return true
+	}
+	a.question = network.Question{Addr: a.addr, Scope: a.electorate.Fact(s.Self).Scope}
+	return false
+}
+
 // failsOnOwner reports whether the checks of an address fail through its absent owner. stopped is Facts.Stopped.
 func (a *address) failsOnOwner(stopped map[string][]netip.Addr) bool {
 	served, hasStopped := stopped[a.claim.Node]
