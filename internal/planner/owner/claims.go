@@ -8,6 +8,7 @@ import (
 
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/election"
+	"heraldlb.io/herald/internal/network"
 )
 
 // vacancy is why and since when an address needs a new owner.
@@ -137,11 +138,13 @@ func (p *Planner) keeper(a *address, now time.Time) string {
 	if !a.isContested(p.cluster, now) || !p.cluster.OnGreaterSide() || now.Before(p.cluster.LinkSettled()) {
 		return ""
 	}
-	hasServed := a.phase == owning
+	hasGivenWay := func(c network.Conflict) bool { return c.Addr == a.addr && c.Held }
+	hasServed := a.phase == owning && !slices.ContainsFunc(p.conflicts, hasGivenWay)
 	if owner != p.self {
 		hasServed = !now.Before(p.cluster.Rejoined.Add(cluster.PartingTime)) && p.cluster.Fate(owner) != cluster.Lost
 	}
-	const rebalance = false // a preferred node takes the address from the owner afterwards
+	// If a third node is preferred, it takes the address from the owner afterwards.
+	rebalance := a.electorate.Rebalance && slices.Contains(a.result.Heirs, a.claim.Node)
 	if !hasServed || p.fieldOf(a).Judge(owner, rebalance).Why != election.Fit {
 		return ""
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
@@ -266,6 +267,37 @@ func TestOwnerInTheMajorityKeepsTheAddress(t *testing.T) {
 	fresh.planners["n2"].SetClaims(alone.Claims, s.now)
 	if p := fresh.planners["n2"].Plan(s.now); len(p.Claims) != 0 || p.Changes[0].New.Owner != "n1" {
 		t.Errorf("n2 has been restarted and does %+v", p)
+	}
+}
+
+// The minority n1 has claimed the address of n2. To reject that claim must not cost one more move, nor leave a gap.
+func TestOwnerRejectsAClaimOnlyIfItWouldGoOnServing(t *testing.T) {
+	for _, c := range []struct {
+		name, preferred string
+		conflicts       []network.Conflict
+		rejects         bool
+	}{
+		{name: "the owner is preferred", preferred: "n2", rejects: true},
+		{name: "a third node is preferred", preferred: "n3", rejects: true},
+		{name: "the claimant is preferred", preferred: "n1"},
+		{name: "the owner has given way on the link", preferred: "n3", conflicts: []network.Conflict{{Addr: vipAddr, MAC: macOf("n1"), Held: true}}},
+	} {
+		s, n1, n2, n3 := threeNodes(t)
+		n1.Health.Interfaces[0].MAC = macOf("n1")
+		s.members(n1, n2, n3)
+		s.service("shop", anywhere(vip))
+		s.all(func(p *node) { p.SetClaims(claimOf("n2", 3), s.now) })
+		s.agree(t)
+		byName := metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: c.preferred}}
+		s.config(mustConfig(t, []*v1beta1.IPAddressPool{pool("lan", "192.0.2.0/24")}, advertisement("all", v1beta1.L2AdvertisementSpec{
+			Rebalance: v1beta1.RebalanceOnPreference, PreferredNodeSelectors: []v1beta1.PreferredNodeSelector{{Weight: 1, Preference: byName}},
+		})))
+		owner := s.planners["n2"]
+		owner.facts.Conflicts = c.conflicts
+		owner.SetClaims(claimOf("n1", 4), s.now)
+		if claims := owner.Plan(s.now).Claims; (len(claims) > 0) != c.rejects {
+			t.Errorf("%s: n2 claims %v, want a rejection: %t", c.name, claims, c.rejects)
+		}
 	}
 }
 

@@ -83,6 +83,7 @@ func (p *Planner) readChecks(free []netip.Addr, conflicts []network.Conflict) {
 			a.phase, p.dirty[addr] = next, struct{}{}
 		}
 	}
+	p.conflicts = conflicts
 	for _, c := range conflicts {
 		if c.Held && !p.cluster.IsNode(c.MAC) {
 			become(c.Addr, yielded)

@@ -31,6 +31,7 @@ type Planner struct {
 	dirty     map[netip.Addr]struct{}
 	spread    *election.Spread
 	answers   map[netip.Addr]network.Answer
+	conflicts []network.Conflict
 
 	doubting  map[*address]struct{}                // whose owner this node asks for a sign of life on the link
 	stopped   map[string][]netip.Addr              // see Facts
