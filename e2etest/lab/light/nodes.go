@@ -15,13 +15,14 @@ const monitorGrace = 20 * time.Second
 
 // watchNodes sets nodes without recent heartbeats, and their pods, to not ready.
 func (c controllers) watchNodes(now time.Time) {
+	nodes := list[corev1.Node](c.Server, "nodes") // before the Leases, so that a node that has just become Ready has one
 	renewed := map[string]time.Time{}
 	for _, l := range list[coordinationv1.Lease](c.Server, "leases") {
 		if l.Namespace == corev1.NamespaceNodeLease && l.Spec.RenewTime != nil {
 			renewed[l.Name] = l.Spec.RenewTime.Time
 		}
 	}
-	for _, n := range list[corev1.Node](c.Server, "nodes") {
+	for _, n := range nodes {
 		if !nodeReady(n) || now.Sub(renewed[n.Name]) < monitorGrace {
 			continue
 		}
