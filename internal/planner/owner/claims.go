@@ -106,7 +106,7 @@ func (p *Planner) SetClaims(claims []election.Claim, now time.Time) {
 		}
 		a := p.address(c.Addr)
 		a.lapsed = a.lapsed && c.Node == a.claim.Node
-		a.claim, a.outbid, a.received = c, true, now
+		a.claim, a.outbid, a.taken = c, true, now
 		p.cluster.HearOf(c.Node)
 		delete(p.resumed, c.Addr)
 		p.dirty[c.Addr] = struct{}{}

@@ -60,9 +60,9 @@ type address struct {
 	question network.Question // to be answered by the link before this node claims the address; zero for none
 	dispute  *dispute
 
-	received time.Time // when the last claim of another node arrived
-	unheld   time.Time // since when no Service holds it; zero if one does
-	wake     time.Time // when to decide again although nothing happens; zero for never
+	taken  time.Time // when it last got an owner, or a claim of another node arrived
+	unheld time.Time // since when no Service holds it; zero if one does
+	wake   time.Time // when to decide again although nothing happens; zero for never
 }
 
 // judge updates who owns an address and who could, from its claim and the candidates. It reports whether the owner changed, or why it is to be
@@ -141,6 +141,9 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 	} else {
 		c.New = Decision{Addr: a.addr}
 		p.release(a, now, out)
+	}
+	if c.New.Owner != c.Old.Owner {
+		a.taken = now
 	}
 	next := p.nextPhase(a, c.New, hasTurn)
 	if a.claim.Node == c.New.Owner {

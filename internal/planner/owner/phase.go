@@ -55,12 +55,12 @@ func (d Decision) roleOf(node string) phase {
 }
 
 // needsAnnouncement reports whether clients may have another node in their caches, although the next phase announces nothing by itself.
-// Either a claim was rejected, or the owner's speaker has stopped before it could announce its claim.
+// Either a claim was rejected, or the owner's speaker has stopped before it could announce the address.
 func (a *address) needsAnnouncement(next phase, now time.Time) bool {
 	if next == a.phase {
 		return next.answers() && a.outbid
 	}
-	return next == standingIn && now.Before(a.received.Add(announcing))
+	return next == standingIn && now.Before(a.taken.Add(announcing))
 }
 
 // isChecked reports whether an address is known to be free of hosts outside the cluster.

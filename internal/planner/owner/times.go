@@ -15,7 +15,7 @@ const (
 	// move, two nodes answer for an address for less than a second.
 	HandOver = 900 * time.Millisecond
 
-	// announcing is how long after a claim its node must have run for the clients to know it. It sends three announcements in the
+	// announcing is how long a node must have owned an address for the clients to know it. It sends three announcements in the
 	// first half, and gossip needs the second half to notice that its speaker has stopped.
 	announcing = 2 * cluster.NewsTime
 
