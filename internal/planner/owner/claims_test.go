@@ -290,7 +290,8 @@ func TestOwnerRejectsAClaimOnlyIfItWouldGoOnServing(t *testing.T) {
 		s.agree(t)
 		byName := metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelHostname: c.preferred}}
 		s.config(mustConfig(t, []*v1beta1.IPAddressPool{pool("lan", "192.0.2.0/24")}, advertisement("all", v1beta1.L2AdvertisementSpec{
-			Rebalance: v1beta1.RebalanceOnPreference, PreferredNodeSelectors: []v1beta1.PreferredNodeSelector{{Weight: 1, Preference: byName}},
+			Rebalance:              v1beta1.RebalanceOnPreference,
+			PreferredNodeSelectors: []v1beta1.PreferredNodeSelector{{Weight: 1, Preference: byName}},
 		})))
 		owner := s.planners["n2"]
 		owner.facts.Conflicts = c.conflicts

@@ -52,8 +52,8 @@ func (p *Planner) successor(a *address) (node string, why election.Reason) {
 	return order[0], why
 }
 
-// isUntaken reports whether no other heir has replaced the absent owner. Without the majority, only an answer of the link can
-// tell. If there is none yet, it notes the question.
+// isUntaken reports whether no other heir has replaced the absent owner. Without the majority, only the link can tell. Until
+// the address is found free there, it has this node send requests for it.
 func (a *address) isUntaken(s *cluster.State, answer network.Answer) bool {
 	if s.SeesMajority() || answer.Free {
 		return true
