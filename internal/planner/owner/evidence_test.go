@@ -28,6 +28,7 @@ func twoNetworks(t *testing.T) (s *speakers, members []network.Member) {
 		facts[name] = cluster.NodeOf(readyNode(name))
 		m := alive(name, on("mgmt0", "10.0.0.0/24"), on("eth0", "192.0.2.0/24"))
 		m.Health.Interfaces[1].MAC = macOf(name)
+		m.Health.Interfaces[1].IPv4 = netip.AddrFrom4([4]byte{192, 0, 2, byte(11 + i)})
 		members = append(members, m)
 	}
 	s.nodes(facts)

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
 )
@@ -161,6 +162,44 @@ func TestAbsenceMovesNoAddress(t *testing.T) {
 	s.agree(t)
 	if after := s.owners(t); after["n1"]+after["n3"] != 50 || after["n1"] < before["n1"] || after["n3"] < before["n3"] {
 		t.Errorf("when n2 is gone the owners are %v, before %v", after, before)
+	}
+}
+
+// The owner's speaker is away, and its kernel does not answer on the link. Without the majority, another heir may have been faster.
+func TestHeirWithoutMajorityReplacesAbsentOwnerOnceAddressIsFree(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		members int // that the heir sees, with itself and the owner
+		answers network.MAC
+	}{
+		{name: "the majority does not ask", members: 5},
+		{name: "the heir of the other side answers", members: 2, answers: macOf("n5")},
+		{name: "the stand-in of the other side answers", members: 2, answers: macOf("n2")},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s, members := twoNetworks(t)
+			heir, addr := s.planners["n1"], netip.MustParseAddr("192.0.2.101")
+			members[1].Away = true
+			s.service(addr.String(), holds(cluster.Backends{Nodes: map[string]int{"n1": 1, "n2": 1}}, addr.String()))
+			heir.SetMembers(members[:c.members])
+			heir.Plan(s.now)
+			heir.facts.Silent = map[network.Neighbor]bool{{Interface: "eth0", MAC: macOf("n2")}: true}
+			plan := heir.Plan(s.now)
+
+			if c.answers != (network.MAC{}) {
+				heir.facts.Answers = map[netip.Addr]network.Answer{addr: {MAC: c.answers}}
+				s.now = s.now.Add(2 * patience)
+				plan = heir.Plan(s.now)
+				if d := heir.Decision(addr); d.Owner != "n2" || d.AnsweredBy("n1") {
+					t.Fatalf("a host answers for the address, and the decision is %+v", d)
+				}
+				heir.facts.Answers = silence(plan.Questions)
+				heir.Plan(s.now)
+			}
+			if d := heir.Decision(addr); d.Owner != "n1" {
+				t.Errorf("no host answers, and the decision is %+v", d)
+			}
+		})
 	}
 }
 
