@@ -130,6 +130,7 @@ func TestAddressesOfOtherHostsAreNotAnnounced(t *testing.T) {
 			return !c.Held || c.Interface != "lan0" || c.MAC != network.MACFrom(theirs)
 		})
 	})
+	wait.For(t, "both are counted", func() bool { return testutil.ToFloat64(a.metrics.conflicts) >= 2 })
 	if got := testutil.ToFloat64(a.metrics.conflicts); got != 2 {
 		t.Errorf("herald_layer2_conflicts_total is %v, want 2", got)
 	}
