@@ -97,6 +97,12 @@ func (p *nodeProbe) ended() bool {
 	}
 }
 
+// wait waits until the probe has ended, and reports whether the node has answered.
+func (p *nodeProbe) wait() bool {
+	<-p.done
+	return p.present
+}
+
 // isUp reports whether the kernel of a node is known to answer. s.mu must be held.
 func (s *absences) isUp(node string) bool {
 	if a := s.byNode[node]; a != nil && a.phase == away {
@@ -211,7 +217,7 @@ func (s *absences) lose(m record) (open bool) {
 		return false
 	}
 	if !isAvailable(m.Member) {
-		s.leaveUnattended(m)
+		s.leaveUnattended(m, s.probe(m.Node, m.Addr).wait)
 		return false
 	}
 	probe := s.probe(m.Node, m.Addr)
@@ -220,8 +226,7 @@ func (s *absences) lose(m record) (open bool) {
 	}
 	a := s.begin(checking, m, s.cfg.RestartGrace)
 	go func() {
-		<-probe.done
-		if !probe.present {
+		if !probe.wait() {
 			s.metrics.leaves.Inc()
 			s.expire(a, "node not responding")
 			return
@@ -309,13 +314,13 @@ func (s *absences) end(a *absence) {
 	s.metrics.absences.Set(float64(len(s.list(checking, away))))
 }
 
-// leaveUnattended monitors a node until its speaker reports interfaces again or the node no longer answers.
-func (s *absences) leaveUnattended(m record) {
+// leaveUnattended monitors a node until its speaker reports interfaces again or the node no longer answers. It calls
+// firstProbe in the background.
+func (s *absences) leaveUnattended(m record, firstProbe func() bool) {
 	s.ended[m.Node] = m.instance
 	a := s.begin(unattended, m, 0)
-	probe := s.probe(m.Node, m.Addr)
 	go func() {
-		if <-probe.done; probe.present {
+		if firstProbe() {
 			s.monitor(a)
 		} else {
 			s.expire(a, "node not responding")
@@ -397,7 +402,7 @@ func (s *absences) expire(a *absence, why string) {
 		return
 	}
 	if tooLong {
-		s.leaveUnattended(a.member)
+		s.leaveUnattended(a.member, s.probe(node, a.member.Addr).wait)
 	}
 	if m, alive := s.members[node]; alive && m.Health.Restarting {
 		// The member is still alive, but is about to stop and cannot be relied on.
@@ -465,10 +470,7 @@ func (s *absences) handleReport(b []byte) error {
 	case a != nil && a.phase == away && a.member.instance == m.instance:
 		time.AfterFunc(time.Until(until), a.cancel) // this member may have learned of the absence late, or missed a shutdown
 	case left == 0:
-		if s.wants(m.Node) && s.byNode[m.Node] == nil && len(s.members[m.Node].Health.Interfaces) == 0 {
-			s.leaveUnattended(m)
-			idle.Notify(s.changed)
-		}
+		s.learnUnattended(m)
 	case !s.isNews(m, until):
 	case s.notReady != nil:
 		s.accept(m, until)
@@ -483,6 +485,33 @@ func (s *absences) handleReport(b []byte) error {
 		}()
 	}
 	return nil
+}
+
+// learnUnattended is the part of handleReport for an unattended node. Its probes wait longer: this member may just have
+// returned from an outage, and the report is not repeated soon, because the digest leaves such nodes out.
+func (s *absences) learnUnattended(m record) {
+	answers := func() bool { return s.cfg.Answers(linkSettles, m.Addr) }
+	isNews := func() bool {
+		return s.wants(m.Node) && s.byNode[m.Node] == nil && len(s.members[m.Node].Health.Interfaces) == 0
+	}
+	accept := func() {
+		s.leaveUnattended(m, answers)
+		idle.Notify(s.changed)
+	}
+	switch {
+	case !isNews():
+	case s.notReady != nil:
+		accept()
+	default:
+		go func() {
+			up := answers()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if up && isNews() {
+				accept()
+			}
+		}()
+	}
 }
 
 // isNews reports whether a reported absence is news. It is not if the member is unexpected, available, draining, or known

@@ -219,7 +219,10 @@ func TestReportedAbsence(t *testing.T) {
 	returns := func(instance uint32) func(*Ring) {
 		return func(r *Ring) { reportMeta(r, "n2", meta{Health: Health{Interfaces: eth0}, instance: instance}) }
 	}
+	reportUnattended := func(r *Ring) { reportAbsence(r, "n2", 1, 0); time.Sleep(2 * probeTime) }
 	dies := func(r *Ring) { nodeDown.Store(true); memberLeaves(r, "n2"); time.Sleep(2 * probeTime) }
+	joinsCutOff := func(r *Ring) { nodeDown.Store(true); r.setReady(errors.New("joining")) }
+	answersLate := func(*Ring) { time.Sleep(time.Second); nodeDown.Store(false); time.Sleep(2 * probeTime) } // ARP is repeated
 	after := func(d time.Duration) func(*Ring) { return func(*Ring) { time.Sleep(d) } }
 	for name, story := range map[string][]step{
 		"a report after a partition begins an absence": {
@@ -236,11 +239,29 @@ func TestReportedAbsence(t *testing.T) {
 			{"the time is over", after(time.Millisecond), "gone, unattended"},
 		},
 		"a report of an unattended node counts unless the node is dead or its speaker alive": {
-			{"others report it", func(r *Ring) { reportAbsence(r, "n2", 1, 0) }, "gone, unattended"},
+			{"others report it", reportUnattended, "gone, unattended"},
 			{"its speaker returns", returns(2), "alive"},
-			{"an old report arrives", func(r *Ring) { reportAbsence(r, "n2", 1, 0) }, "alive"},
+			{"an old report arrives", reportUnattended, "alive"},
 			{"its node dies", dies, "gone"},
-			{"an old report arrives", func(r *Ring) { reportAbsence(r, "n2", 1, 0); time.Sleep(2 * probeTime) }, "gone"},
+			{"an old report arrives", reportUnattended, "gone"},
+			{"the probe ends", after(linkSettles), "gone"},
+		},
+		"a report of an unattended node counts if it arrives before this member reaches the node again": {
+			{"it reports an interface", returns(1), "alive"},
+			{"it is cut off", dies, "gone"},
+			{"others report it", reportUnattended, "gone"},
+			{"its node answers a second later", answersLate, "gone, unattended"},
+		},
+		"a joining member keeps an unattended node that it does not reach at once": {
+			{"this member joins, and reaches no node yet", joinsCutOff, "gone"},
+			{"others report it", reportUnattended, "gone, unattended"},
+			{"its node answers a second later", answersLate, "gone, unattended"},
+			{"the probe would have ended", after(linkSettles), "gone, unattended"},
+		},
+		"a joining member drops an unattended node that it never reaches": {
+			{"this member joins, and reaches no node yet", joinsCutOff, "gone"},
+			{"others report it", reportUnattended, "gone, unattended"},
+			{"the probe ends", after(linkSettles), "gone"},
 		},
 		"the absence ends after the restart grace": {
 			{"others report it", func(r *Ring) { reportAbsence(r, "n2", 1, time.Hour); time.Sleep(grace - time.Millisecond) }, "away"},
@@ -287,11 +308,18 @@ func TestReportedAbsence(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				nodeDown.Store(false)
-				probe := func(time.Duration, ...netip.AddrPort) bool { time.Sleep(probeTime); return !nodeDown.Load() }
+				probe := func(within time.Duration, _ ...netip.AddrPort) bool {
+					for range within / probeTime {
+						if time.Sleep(probeTime); !nodeDown.Load() {
+							return true
+						}
+					}
+					return false
+				}
 				r := New(Config{Node: "n1", RestartGrace: grace, Answers: probe}, log.NewNopLogger(), prometheus.NewRegistry())
 				r.Want([]Peer{{Node: "n2"}})
 				r.setReady(nil)
-				defer time.Sleep(probeTime) // until the last probe has ended
+				defer time.Sleep(linkSettles) // until the last probe has ended
 				defer r.absences.endAll()
 				for _, s := range story {
 					s.do(r)

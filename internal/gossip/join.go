@@ -42,9 +42,9 @@ const (
 	// unserved only to distribute them better.
 	coldStart = 3 * time.Second
 
-	// linkSettles is how long after an outage of its own network a member does not accept that it is alone. The kernel
-	// caches failures, and a switch may not forward yet, so the first connections can fail. This is enough for three
-	// rounds. Otherwise, the member would answer for addresses of other nodes until the next round.
+	// linkSettles is how long connections can still fail after an outage of a member's own network: the kernel caches
+	// failures, and a switch may not forward yet. Meanwhile, the member does not accept that it is alone, or it would
+	// answer for addresses of other nodes until the next round. This is enough for three rounds.
 	linkSettles = 3 * time.Second
 
 	// coldStartPause is the time between two rounds during coldStart and linkSettles.
