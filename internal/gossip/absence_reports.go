@@ -1,0 +1,100 @@
+package gossip
+
+import (
+	"time"
+
+	"github.com/go-kit/log/level"
+
+	"heraldlb.io/herald/internal/idle"
+)
+
+// sections returns the absences for the exchange of full states. Members that join or that were separated by a
+// partition have not seen how they began. s.mu must not be held.
+func (s *absences) sections() (out []section) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.byNode {
+		if a.phase == checking {
+			continue
+		}
+		var left time.Duration // zero for unattended nodes
+		if until, limited := a.ctx.Deadline(); limited {
+			left = time.Until(until)
+		}
+		out = append(out, section{sectionAbsence, writeAbsence(a.member, left)})
+	}
+	return out
+}
+
+// handleReport processes a report that a member is away or its node unattended. A member that is joining accepts it and
+// monitors the node afterwards. Other members probe the node first, because the sender may not have noticed yet that
+// the node has died. s.mu must not be held.
+func (s *absences) handleReport(b []byte) error {
+	m, left, err := readAbsence(b)
+	if err != nil {
+		return err
+	}
+	until := time.Now().Add(min(left, s.cfg.RestartGrace))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch a := s.of(m.Node); {
+	case a != nil && a.phase == away && a.member.instance == m.instance:
+		time.AfterFunc(time.Until(until), a.cancel) // this member may have learned of the absence late, or missed a shutdown
+	case left == 0:
+		s.learnUnattended(m)
+	case !s.isNews(m, until):
+	case s.notReady != nil:
+		s.accept(m, until)
+	case m.instance != 0:
+		go func() {
+			up := s.cfg.Answers(s.tuning.nodeProbe, m.Addr)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if up && s.notReady == nil && s.isNews(m, until) {
+				s.accept(m, until)
+			}
+		}()
+	}
+	return nil
+}
+
+// learnUnattended is the part of handleReport for an unattended node. Its probes wait longer: this member may just have
+// returned from an outage, and the report is not repeated soon, because the digest leaves such nodes out.
+func (s *absences) learnUnattended(m record) {
+	answers := func() bool { return s.cfg.Answers(linkSettles, m.Addr) }
+	isNews := func() bool {
+		return s.wants(m.Node) && s.byNode[m.Node] == nil && len(s.members[m.Node].Health.Interfaces) == 0
+	}
+	accept := func() {
+		s.leaveUnattended(m, answers)
+		idle.Notify(s.changed)
+	}
+	switch {
+	case !isNews():
+	case s.notReady != nil:
+		accept()
+	default:
+		go func() {
+			up := answers()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if up && isNews() {
+				accept()
+			}
+		}()
+	}
+}
+
+// isNews reports whether a reported absence is news. It is not if the member is unexpected, available, draining, or known
+// to be away, or if this absence has already ended.
+func (s *absences) isNews(m record, until time.Time) bool {
+	known := s.members[m.Node].Member
+	return s.wants(m.Node) && s.of(m.Node) == nil && isAvailable(m.Member) && !isAvailable(known) && !known.Health.Draining &&
+		time.Until(until) > 0 && (m.instance == 0 || s.ended[m.Node] != m.instance)
+}
+
+func (s *absences) accept(m record, until time.Time) {
+	go s.monitor(s.begin(away, m, time.Until(until)))
+	idle.Notify(s.changed)
+	level.Info(s.logger).Log("msg", "member is away, according to other members", "peer", m.Node)
+}
