@@ -125,13 +125,14 @@ func (e entry) isTCPTo(t steering.Table) bool {
 	return ours && e.protocol == unix.IPPROTO_TCP
 }
 
-// mayBeStuck reports whether a connection has had no answer, and loses nothing if it begins again. A UDP flow that has a pod may
-// need no answers, and could get another pod.
+// mayBeStuck reports whether a connection has had no answer, and loses nothing if it begins again. That is so if it has no pod,
+// or has sent only its SYN. A UDP flow that has a pod may need no answers, and could get another pod.
 func (e entry) mayBeStuck() bool {
+	reachesNoPod := !e.answered && e.server == e.to && e.source == e.from
 	if e.protocol == unix.IPPROTO_TCP {
-		return e.state == tcpSynSent
+		return e.state == tcpSynSent || reachesNoPod
 	}
-	return e.protocol == unix.IPPROTO_UDP && !e.answered && e.server == e.to && e.source == e.from
+	return e.protocol == unix.IPPROTO_UDP && reachesNoPod
 }
 
 // AnswerTime is how long a pod may take to answer the first packet of a connection.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/probe"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
@@ -86,12 +86,13 @@ func TestUnansweredSYNOnAFormerOwnerLeavesNoClientHanging(t *testing.T) {
 	c.expect("alive", "n1 has removed the SYN", older)
 }
 
-func TestOnlyUDPFlowsWithoutAPodBeginAgain(t *testing.T) {
+// The TCP connections began on another node, so this one has not seen their SYNs.
+func TestOnlyFlowsWithoutAPodBeginAgain(t *testing.T) {
 	c := newCluster(t)
 	c.owned("n1")
 	c.in("n1", func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o644) })
 	// Port 81 has a pod that never answers. Port 82 has no rule.
-	c.nft("n1", fmt.Sprintf("add rule ip pods prerouting ip daddr %s udp dport 81 dnat to 192.0.2.250:8081", vips[0]))
+	c.nft("n1", fmt.Sprintf("add rule ip pods prerouting ip daddr %s meta l4proto { tcp, udp } th dport 81 dnat to 192.0.2.250:8081", vips[0]))
 	send := func(port uint16) {
 		client, err := c.hosts.Dialer(lab.Client)(t.Context(), "udp", netip.AddrPortFrom(vips[0], port).String())
 		if err != nil {
@@ -99,12 +100,13 @@ func TestOnlyUDPFlowsWithoutAPodBeginAgain(t *testing.T) {
 		}
 		defer client.Close()
 		client.Write([]byte("?"))
+		c.in(lab.Client, func() error { return probe.StrayACK(vips[0], 20000, port) })
 	}
 	portsWithFlows := func() (ports []uint16) {
 		c.in("n1", func() error {
 			all, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
 			for _, f := range all {
-				if f.Forward.Protocol == unix.IPPROTO_UDP && f.Forward.DstIP.Equal(vips[0].AsSlice()) {
+				if f.Forward.DstIP.Equal(vips[0].AsSlice()) && f.Forward.DstPort >= 81 && f.Forward.DstPort <= 82 {
 					ports = append(ports, f.Forward.DstPort)
 				}
 			}
@@ -114,13 +116,13 @@ func TestOnlyUDPFlowsWithoutAPodBeginAgain(t *testing.T) {
 	}
 	send(81)
 	send(82)
-	wait.For(t, "the kernel has both flows", func() bool { return len(portsWithFlows()) == 2 })
+	wait.For(t, "the kernel has all four flows", func() bool { return len(portsWithFlows()) == 4 })
 	var unanswered conntrack.Unanswered
 	for range 2 {
 		c.in("n1", func() error { return unanswered.Forget(c.table("n1")) })
 	}
-	if left := portsWithFlows(); !slices.Equal(left, []uint16{81}) {
-		t.Errorf("the kernel keeps flows to the ports %v, want 81", left)
+	if left := portsWithFlows(); !slices.Equal(left, []uint16{81, 81}) {
+		t.Errorf("the kernel keeps flows to the ports %v, want 81 for both TCP and UDP", left)
 	}
 }
 
