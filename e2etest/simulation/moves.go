@@ -100,7 +100,7 @@ func (s *service) wouldBalance(n *node) bool {
 		case o.name == s.w.script.Stranger: // the wire does not show which node waits for this address
 			shares[s.owner]++
 		case o.holder() == n && slices.ContainsFunc(s.w.nodes, func(at *node) bool { return o.hasPodOn(at) != s.hasPodOn(at) }):
-		case !o.isNew:
+		case !o.isNew, o.holder() != o.owner: // no client may have heard its first owner yet
 			shares[o.holder()]++
 		}
 	}
