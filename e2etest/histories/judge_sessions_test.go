@@ -119,12 +119,15 @@ func (cs *clients) dialerOf(visitor net.IP) probe.DialFunc {
 
 // judgeSessions finds sessions that reach another pod than before the event, or reach their pod from another source.
 func (p *player) judgeSessions(step plan.Step, sessions []*session) {
+	p.clients.updateEntries()
 	for _, lb := range p.services {
 		for _, addr := range lb.addrs {
 			switch err := checkSessions(sessions, addr); {
 			case err == nil:
 			case step.Rehashes(lb.Service):
 				p.excuse(plan.Rehashed, addr, 0)
+			case step.EntersAtOtherSide(p.clients.entries[addr]):
+				p.excuse(plan.OtherSide, addr, 0)
 			default:
 				p.report(violation{symptom: sessionLost, service: lb.Service, details: fmt.Sprintf("%s: %v", lb.Name, err)})
 			}

@@ -91,10 +91,7 @@ var excuses = []struct {
 	}, func(s Step, c Connection) bool {
 		return c.Forwarded && c.passedOn() && !s.keepsEntry(c) && s.opensLater(c)
 	}},
-	{reset, excuse.Limit{
-		Name: "the entry node is on the other side of a split", Page: "layer2.md",
-		Quote: "the only network splits in two | each side serves its own clients",
-	}, func(s Step, c Connection) bool { return c.passedOnBy(s.Before.nodesWith(Split, "")) }},
+	{reset, OtherSide, func(s Step, c Connection) bool { return c.passedOnBy(s.Before.nodesWith(Split, "")) }},
 	{reset, excuse.Limit{
 		Name: "the entry node has no speaker", Page: "steering.md",
 		Quote: "it also stops passing on the established connections of other nodes",
@@ -186,6 +183,10 @@ var (
 	Rehashed = excuse.Limit{
 		Name: "a hash gives a session to another node", Page: "concepts.md",
 		Quote: "It keeps only TCP connections: UDP flows continue on the new node",
+	}
+	OtherSide = excuse.Limit{
+		Name: "the entry node is on the other side of a split", Page: "layer2.md",
+		Quote: "the only network splits in two | each side serves its own clients",
 	}
 	NoRouter = excuse.Limit{
 		Name: "no router to check an address through", Page: "reachability.md",

@@ -26,3 +26,9 @@ func (s Step) Rehashes(svc Service) bool {
 	oneCanLeave := slices.ContainsFunc(s.cluster.Nodes, s.Before.runsWithFault)
 	return hashed && (!keepsNodes || oneCanLeave)
 }
+
+// EntersAtOtherSide reports whether a node that was split from the cluster before the step is among the entry nodes of an address.
+// Both sides then repeat their announcements, and a client that hears both follows the latest.
+func (s Step) EntersAtOtherSide(entries []string) bool {
+	return s.entersAt(Connection{Entries: entries}, s.Before.nodesWith(Split, ""))
+}
