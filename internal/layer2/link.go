@@ -106,11 +106,12 @@ func (w *linkWatch) mayHaveLostProbe(t *trial) bool {
 	return !w.neighbors.heard.After(t.asked) && w.neighbors.canAsk() && !w.neighbors.isSilent()
 }
 
-// witnessesOfCheck returns the hosts to ask with a probe. The gateway is enough, unless all are needed.
+// witnessesOfCheck returns the hosts to ask with a probe. The gateway is enough, unless all are needed. One that was
+// never heard is asked too, because it may have started after this node.
 func (w *linkWatch) witnessesOfCheck(all bool, now time.Time) []host {
 	witnesses := w.neighbors.prompt(now)
 	switch {
-	case len(witnesses) == 0 || w.uplink.gateway.mac == MAC{}:
+	case len(witnesses) == 0 || !w.uplink.gateway.addr.IsValid():
 		return witnesses
 	case !all && w.uplink.state() == network.LinkRouted:
 		return []host{w.uplink.gateway}
