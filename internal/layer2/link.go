@@ -106,17 +106,26 @@ func (w *linkWatch) mayHaveLostProbe(t *trial) bool {
 	return !w.neighbors.heard.After(t.asked) && w.neighbors.canAsk() && !w.neighbors.isSilent()
 }
 
-// witnessesOfCheck returns the hosts to ask with a probe. The gateway is enough, unless all are needed. One that was
-// never heard is asked too, because it may have started after this node.
+// witnessesOfCheck returns the hosts to ask with a probe. The gateway is enough, unless all are needed.
 func (w *linkWatch) witnessesOfCheck(all bool, now time.Time) []host {
 	witnesses := w.neighbors.prompt(now)
 	switch {
-	case len(witnesses) == 0 || !w.uplink.gateway.addr.IsValid():
+	case len(witnesses) == 0 || w.uplink.gateway.mac == MAC{}:
 		return witnesses
 	case !all && w.uplink.state() == network.LinkRouted:
 		return []host{w.uplink.gateway}
 	}
 	return append(slices.DeleteFunc(witnesses, func(h host) bool { return h.kind == router }), w.uplink.gateway)
+}
+
+// witnessesOfNewAddress is witnessesOfCheck for an address that was not found free. It adds a gateway that was never heard,
+// which may have started after this node. Asking it takes a broadcast.
+func (w *linkWatch) witnessesOfNewAddress(all bool, now time.Time) []host {
+	witnesses := w.witnessesOfCheck(all, now)
+	if gateway := w.uplink.gateway; len(witnesses) > 0 && gateway.addr.IsValid() && gateway.mac == (MAC{}) {
+		return append(witnesses, gateway)
+	}
+	return witnesses
 }
 
 // witnessesOf returns the most useful neighbors that are no suspects.

@@ -160,7 +160,11 @@ func (p *port) sendProbe(s subject, b []byte) {
 		c := p.conflicts[s.addr]
 		takes = st.unchecked && !st.standIn || c != nil && now.Sub(c.began) >= settleInterval
 		p.checks.trialOf(s.addr, now).recordProbe(p.heardWitness(), now)
-		neighbors = p.witnessesOfCheck(len(p.inquiries) > 0, now)
+		if all := len(p.inquiries) > 0; st.unchecked {
+			neighbors = p.witnessesOfNewAddress(all, now)
+		} else {
+			neighbors = p.witnessesOfCheck(all, now)
+		}
 	}
 	p.mu.Unlock()
 	proto := protocolOf(s.addr)
