@@ -26,9 +26,7 @@ func (s *absences) sections() (out []section) {
 	return out
 }
 
-// handleReport processes a report that a member is away or its node unattended. A member that is joining accepts it and
-// monitors the node afterwards. Other members probe the node first, because the sender may not have noticed yet that
-// the node has died. s.mu must not be held.
+// handleReport processes a report that a member is away or its node unattended. s.mu must not be held.
 func (s *absences) handleReport(b []byte) error {
 	m, left, err := readAbsence(b)
 	if err != nil {
@@ -42,18 +40,8 @@ func (s *absences) handleReport(b []byte) error {
 		time.AfterFunc(time.Until(until), a.cancel) // this member may have learned of the absence late, or missed a shutdown
 	case left == 0:
 		s.learnUnattended(m)
-	case !s.isNews(m, until):
-	case s.notReady != nil:
-		s.accept(m, until)
-	case m.instance != 0:
-		go func() {
-			up := s.cfg.Answers(s.tuning.nodeProbe, m.Addr)
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if up && s.notReady == nil && s.isNews(m, until) {
-				s.accept(m, until)
-			}
-		}()
+	case s.notReady != nil || m.instance != 0:
+		s.verify(m, s.tuning.nodeProbe, func() bool { return s.isNews(m, until) }, func() { s.accept(m, until) })
 	}
 	return nil
 }
@@ -61,21 +49,25 @@ func (s *absences) handleReport(b []byte) error {
 // learnUnattended is the part of handleReport for an unattended node. Its probes wait longer: this member may just have
 // returned from an outage, and the report is not repeated soon, because the digest leaves such nodes out.
 func (s *absences) learnUnattended(m record) {
-	answers := func() bool { return s.cfg.Answers(linkSettles, m.Addr) }
 	isNews := func() bool {
 		return s.wants(m.Node) && s.byNode[m.Node] == nil && len(s.members[m.Node].Health.Interfaces) == 0
 	}
-	accept := func() {
-		s.leaveUnattended(m, answers)
+	s.verify(m, linkSettles, isNews, func() {
+		s.leaveUnattended(m, func() bool { return s.cfg.Answers(linkSettles, m.Addr) })
 		idle.Notify(s.changed)
-	}
+	})
+}
+
+// verify calls accept if a report is news. A member that is joining does so at once, and monitors the node afterwards. Other
+// members probe the node first, because the sender may not have noticed yet that it has died.
+func (s *absences) verify(m record, timeout time.Duration, isNews func() bool, accept func()) {
 	switch {
 	case !isNews():
 	case s.notReady != nil:
 		accept()
 	default:
 		go func() {
-			up := answers()
+			up := s.cfg.Answers(timeout, m.Addr)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if up && isNews() {
