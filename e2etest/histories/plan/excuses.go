@@ -161,6 +161,9 @@ var excuses = []struct {
 		Name: "a frozen container waits for its restart", Page: "steering.md", Most: 2 * containerRestart,
 		Quote: "If another node fails or joins before the restart, some connections can hang instead of being reset",
 	}, func(s Step, c Connection) bool {
+		if c.Use == Idle && slices.ContainsFunc(c.Entries, s.stopsNode) { // it shows its next entry node only when it sends
+			c.Entries = slices.Concat(c.Entries, s.After.nodesWith(Freeze, Steering))
+		}
 		return s.Process != Steering && s.containerHangs(s.After, c) && (s.ends(c) || !s.keepsEntry(c))
 	}},
 

@@ -58,3 +58,13 @@ func TestFrozenContainerExcusesNothingAfterItsRestart(t *testing.T) {
 		t.Errorf("the connection is at least %v, with the delays %v", least, delays)
 	}
 }
+
+func TestIdleConnectionWaitsForAFrozenContainerOnlyIfItHasLostItsEntryNode(t *testing.T) {
+	step := lastStep(Event{Kind: Freeze, Process: Steering, Nodes: []string{"n2"}}, Event{Kind: PowerFailure, Nodes: []string{"n1"}})
+	for entry, want := range map[string]bool{"n1": true, "n3": false} {
+		c := Connection{Use: Idle, Node: entry, PodNode: "n1", Entries: []string{entry}}
+		if delays := step.Delays(c); len(delays) > 0 != want {
+			t.Errorf("it entered at %s: the delays are %v, want any: %v", entry, delays, want)
+		}
+	}
+}
