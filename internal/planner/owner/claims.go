@@ -2,6 +2,7 @@ package owner
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -256,6 +257,22 @@ func (a *address) returnsTo(self string) string {
 		return ""
 	}
 	return d.node
+}
+
+// passesTo returns the next speaker by name if this node was just given an address whose Service it does not know, and else "".
+// If that one is not eligible, the heirs take their turns. Each node passes an address on only once, because the Service may be gone.
+func (a *address) passesTo(s *cluster.State) string {
+	wasGiven := a.claim.Node == s.Self && a.outbid && len(a.decision.Services) == 0
+	if !wasGiven || a.passed || a.claim.Last() {
+		return ""
+	}
+	cannotTake := func(node string) bool { return node == s.Self || s.Fate(node) != cluster.Present }
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Members)), cannotTake)
+	if len(others) == 0 {
+		return ""
+	}
+	next, _ := slices.BinarySearch(others, s.Self)
+	return others[next%len(others)]
 }
 
 // hasMisjudgedMajority reports whether this node has just taken an address for a fault of its owner, and now finds itself in a minority.

@@ -55,6 +55,7 @@ type address struct {
 	phase  phase
 	lapsed bool // it has been unused since it last had an owner, so claim.Checked is outdated
 	outbid bool // a claim has arrived since the last Decision that followed the claim
+	passed bool // this node has passed it on since a Service last held it
 
 	vacant   *vacancy         // nil if the address needs no new owner
 	question network.Question // to be answered by the link before this node claims the address; zero for none
@@ -136,7 +137,7 @@ func (p *Planner) update(a *address, now time.Time, out *Plan) {
 	a.question = network.Question{}
 	delete(p.doubting, a)
 	if len(p.cluster.Holders[a.addr]) > 0 {
-		a.unheld = time.Time{}
+		a.unheld, a.passed = time.Time{}, false
 		hasTurn = p.elect(a, now, &c, out)
 	} else {
 		c.New = Decision{Addr: a.addr}
@@ -261,7 +262,11 @@ func (p *Planner) decide(a *address, f *election.Field, heir string) Decision {
 
 // release withdraws an address that no Service holds, and deletes its claim after UnheldTime.
 func (p *Planner) release(a *address, now time.Time, out *Plan) {
-	a.dispute = nil
+	if next := a.passesTo(p.cluster); next != "" && p.started {
+		a.claim, a.passed = p.nextClaim(a, next, now), true
+		out.Claims = append(out.Claims, a.claim)
+	}
+	a.dispute, a.outbid = nil, false
 	if a.unheld.IsZero() {
 		a.unheld = now
 	}

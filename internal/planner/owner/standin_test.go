@@ -217,3 +217,17 @@ func TestAbsentMemberWithoutNodeOwnsNothing(t *testing.T) {
 		t.Errorf("%+v", d)
 	}
 }
+
+func TestEachSpeakerPassesOnAnAddressWithoutAServiceOnce(t *testing.T) {
+	eth0, addr := on("eth0", "192.0.2.0/24"), netip.MustParseAddr("192.0.2.100")
+	s := newSpeakers("n1", "n2", "n3")
+	s.nodes(nodeFacts(readyNode("n1"), readyNode("n2"), readyNode("n3")))
+	s.members(alive("n1", eth0), alive("n2", eth0), alive("n3", eth0))
+	s.agree(t)
+	given := election.Claim{Addr: addr}.Next("n2", true)
+	s.all(func(p *node) { p.SetClaims([]election.Claim{given}, s.now) })
+	s.agree(t)
+	if got, want := s.planners["n1"].claim(addr), given.Next("n3", true).Next("n1", true).Next("n2", true); got != want {
+		t.Errorf("the last claim is %+v, want %+v", got, want)
+	}
+}
