@@ -112,7 +112,7 @@ var limits = []*limit{
 	{
 		excuse.Limit{Name: "claims meet after a partition", Most: lookInterval, Page: "ownership.md",
 			Quote: "the address can move once more when the partition heals"},
-		[]Rule{Moved}, func(s *service) bool { return s.meetsClaim(s.former) },
+		[]Rule{Moved}, func(s *service) bool { return s.former.metClaim || s.meetsClaim(s.former) },
 	},
 	lateUplink,
 	lostProbes,
@@ -272,7 +272,7 @@ func (s *service) hasFlappingOwner() bool {
 
 // meetsClaim reports whether a partition has just healed in which an owner lacked the majority, or lost the earlier claims by a
 // restart. Either it took the address meanwhile, or a node on the other side did, or could while the owner had no link.
-// An owner without a link cannot reject that claim either. The judges see the move only when clients reach a node again.
+// An owner without a link cannot reject that claim either.
 func (s *service) meetsClaim(t tenure) bool {
 	return t.owner != nil && slices.ContainsFunc(s.w.nodes, func(n *node) bool {
 		gap := t.owner.apartFrom[n]
@@ -326,8 +326,9 @@ func (s *service) lacksMajority() bool {
 func (n *node) seesMajority() bool {
 	seen := 0
 	for _, o := range n.w.nodes {
-		hasJoinedSince := len(o.warned) > 0 && n.joined.Sub(n.w.start) >= o.attended
-		hasLeft := o.drained && !o.takesPart() || slices.Contains(o.warned, n) || hasJoinedSince
+		wasApart := max(n.joined.Sub(n.w.start), n.apartFrom[o].last.Sub(n.w.start)) >= o.attended
+		learnsItLater := len(o.warned) > 0 && wasApart // from the nodes that were warned
+		hasLeft := o.drained && !o.takesPart() || slices.Contains(o.warned, n) || learnsItLater
 		if o == n || n.internal.reaches(o.internal) && !o.abandoned && !hasLeft {
 			seen++
 		}

@@ -54,6 +54,8 @@ type tenure struct {
 	owner *node // or nil
 	since time.Time
 	seen  time.Time // when the owner was last named alone
+
+	metClaim bool // since then, see meetsClaim. The judges see the move only when clients reach a node again
 }
 
 func newRecord() record {

@@ -27,6 +27,9 @@ func (s *service) movesWithoutCause() bool {
 	if s.deleted() {
 		s.isNew = true
 	}
+	if len(s.named) == 0 {
+		s.metClaim = s.metClaim || s.meetsClaim(s.tenure)
+	}
 	if s.deleted() || len(s.named) != 1 {
 		return false
 	}
@@ -37,7 +40,7 @@ func (s *service) movesWithoutCause() bool {
 	if wasNew || from != to {
 		s.former, s.tenure = s.tenure, tenure{owner: to, since: time.Now()}
 	}
-	s.seen, s.isNew = time.Now(), false
+	s.seen, s.metClaim, s.isNew = time.Now(), false, false
 	if wasNew || from == to {
 		return false
 	}
