@@ -172,11 +172,14 @@ func (p *Planner) isSilent(a *address) (silent bool) {
 
 // allLostAreSilent reports whether gossip has just lost the owner, and all such nodes are silent on its links. Otherwise, the
 // network of gossip may be falling apart. Its parts then compute different heirs, and only a question for the address shows
-// whether another one has taken it.
+// whether another one has taken it. A node that was draining is expected to leave while its kernel answers.
 func (p *Planner) allLostAreSilent(a *address, now time.Time) bool {
 	for _, g := range p.cluster.Gone {
+		if !isJustLost(g, now) || g.Health.Draining {
+			continue
+		}
 		for n, s := range a.requestsTo(g.Member, p.self) {
-			if isJustLost(g, now) && n.MAC != (network.MAC{}) && !(s.Own.IsValid() && p.silent[n]) {
+			if n.MAC != (network.MAC{}) && !(s.Own.IsValid() && p.silent[n]) {
 				return false
 			}
 		}

@@ -84,6 +84,7 @@ func TestOwnerThatIsSilentOnBothNetworksIsReplacedAtOnce(t *testing.T) {
 		story  string
 		lost   int // n1, n2 and so on
 		silent []string
+		drains string
 		after  time.Duration
 		claims int
 	}{
@@ -91,14 +92,19 @@ func TestOwnerThatIsSilentOnBothNetworksIsReplacedAtOnce(t *testing.T) {
 		{story: "two nodes die", lost: 2, silent: []string{"n1", "n2"}, claims: 20},
 		{story: "a node loses only the ring's network", lost: 1},
 		{story: "a node dies while the ring falls apart", lost: 2, silent: []string{"n1"}},
+		{story: "a node dies while another one shuts down", lost: 2, silent: []string{"n1"}, drains: "n2", claims: 20},
 		{story: "the majority dies", lost: 3, silent: []string{"n1", "n2", "n3"}},
 		{story: "a node falls silent later, when others may have asked for its addresses", lost: 1, silent: []string{"n1"}, after: cluster.PartingTime},
 	} {
 		t.Run(tc.story, func(t *testing.T) {
 			s, members := withOwnAddresses(t)
+			for i, m := range members {
+				members[i].Health.Draining = m.Node == tc.drains
+			}
 			claims := 0
 			for _, m := range members[tc.lost:] {
 				p := s.planners[m.Node]
+				p.SetMembers(members)
 				p.SetMembers(members[tc.lost:])
 				first, silent := p.Plan(s.now), map[network.Neighbor]bool{}
 				for _, node := range tc.silent {
