@@ -41,7 +41,7 @@ func (p *Planner) isProven(a *address, now time.Time) bool {
 		return true // a host outside the cluster has the address, and the owner did not use it
 	case fate == cluster.Dead: // if answers go on, a switch may give them in its name
 		return p.isSilent(a) || !isJustLost(p.cluster.Gone[a.claim.Node], now)
-	case p.cluster.Steady && answer.MAC == network.MAC{} && p.isSilent(a) && p.allLostAreSilent(a, now):
+	case p.cluster.Steady && answer.MAC == network.MAC{} && p.isSilent(a) && p.allMissingAreSilent(a, now):
 		return true
 	}
 	if !p.answersElsewhere(a) {

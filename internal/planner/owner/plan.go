@@ -175,9 +175,8 @@ type Facts struct {
 // Step decides on all addresses that a change can affect. The time must not be before that of the last call.
 func (p *Planner) Step(now time.Time, in Facts) Plan {
 	p.readAnswers(in.Answers)
-	p.readSilent(in.Silent)
+	p.readSuspects(in.Suspected, in.Silent)
 	p.readChecks(in.Checked, in.Conflicts)
-	p.readSuspected(in.Suspected)
 	p.readStopped(in.Stopped)
 	out := Plan{First: !p.started, Dead: p.markDead()}
 	for a := range p.timed {

@@ -16,18 +16,13 @@ import (
 // heir first asks the owner itself for a sign of life, and begins as soon as gossip suspects it. It asks its kernel, which
 // answers even if the speaker hangs, and its speaker, which answers even if the kernel ignores the request.
 
-// readSuspected reads which members have stopped answering in gossip.
-func (p *Planner) readSuspected(nodes []string) {
+// readSuspects reads which members have stopped answering in gossip, and which of the last Plan's Suspects are silent.
+func (p *Planner) readSuspects(nodes []string, silent map[network.Neighbor]bool) {
 	p.unheard = nodes
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return !p.cluster.Members[name].Offers() })
 	if !slices.Equal(nodes, p.suspected) {
 		p.suspected, p.forecast = nodes, nil
-	}
-}
-
-// readSilent reads which of the last Plan's Suspects are silent.
-func (p *Planner) readSilent(silent map[network.Neighbor]bool) {
-	if maps.Equal(p.silent, silent) {
+	} else if maps.Equal(p.silent, silent) {
 		return
 	}
 	p.silent = silent
@@ -170,15 +165,15 @@ func (p *Planner) isSilent(a *address) (silent bool) {
 	return silent
 }
 
-// allLostAreSilent reports whether gossip has just lost the owner, and all such nodes are silent on its links. Otherwise, the
-// network of gossip may be falling apart. Its parts then compute different heirs, and only a question for the address shows
-// whether another one has taken it. A node that was draining is expected to leave while its kernel answers.
-func (p *Planner) allLostAreSilent(a *address, now time.Time) bool {
-	for _, g := range p.cluster.Gone {
-		if !isJustLost(g, now) || g.Health.Draining {
+// allMissingAreSilent reports whether gossip has just lost the owner, and all nodes that it suspects or has just lost are silent on
+// its links. Otherwise, the network of gossip may be falling apart. Its parts then compute different heirs, and only a question
+// for the address shows whether another one has taken it. A node that was draining is expected to leave while its kernel answers.
+func (p *Planner) allMissingAreSilent(a *address, now time.Time) bool {
+	for _, m := range missingNodes(p.cluster, p.suspected, now) {
+		if m.Health.Draining {
 			continue
 		}
-		for n, s := range a.requestsTo(g.Member, p.self) {
+		for n, s := range a.requestsTo(m, p.self) {
 			if n.MAC != (network.MAC{}) && !(s.Own.IsValid() && p.silent[n]) {
 				return false
 			}

@@ -81,17 +81,19 @@ func TestSuspicionAloneChangesNoOwner(t *testing.T) {
 
 func TestOwnerThatIsSilentOnBothNetworksIsReplacedAtOnce(t *testing.T) {
 	for _, tc := range []struct {
-		story  string
-		lost   int // n1, n2 and so on
-		silent []string
-		drains string
-		after  time.Duration
-		claims int
+		story     string
+		lost      int // n1, n2 and so on
+		silent    []string
+		drains    string
+		suspected []string
+		after     time.Duration
+		claims    int
 	}{
 		{story: "a node dies", lost: 1, silent: []string{"n1"}, claims: 10},
 		{story: "two nodes die", lost: 2, silent: []string{"n1", "n2"}, claims: 20},
 		{story: "a node loses only the ring's network", lost: 1},
 		{story: "a node dies while the ring falls apart", lost: 2, silent: []string{"n1"}},
+		{story: "a node dies while gossip suspects another one", lost: 1, silent: []string{"n1"}, suspected: []string{"n2"}},
 		{story: "a node dies while another one shuts down", lost: 2, silent: []string{"n1"}, drains: "n2", claims: 20},
 		{story: "the majority dies", lost: 3, silent: []string{"n1", "n2", "n3"}},
 		{story: "a node falls silent later, when others may have asked for its addresses", lost: 1, silent: []string{"n1"}, after: cluster.PartingTime},
@@ -103,9 +105,13 @@ func TestOwnerThatIsSilentOnBothNetworksIsReplacedAtOnce(t *testing.T) {
 			}
 			claims := 0
 			for _, m := range members[tc.lost:] {
+				if slices.Contains(tc.suspected, m.Node) {
+					continue
+				}
 				p := s.planners[m.Node]
 				p.SetMembers(members)
 				p.SetMembers(members[tc.lost:])
+				p.facts.Suspected = tc.suspected
 				first, silent := p.Plan(s.now), map[network.Neighbor]bool{}
 				for _, node := range tc.silent {
 					if _, asked := first.Suspects[neighbor(node)]; asked {
