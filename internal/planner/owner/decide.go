@@ -71,6 +71,7 @@ type address struct {
 func (p *Planner) judge(a *address, now time.Time) (changed bool) {
 	if len(p.cluster.Holders[a.addr]) == 0 {
 		p.spread.Delete(a.addr)
+		a.placement.forgetPods()
 		a.result = election.Result{}
 		return true
 	}

@@ -95,6 +95,11 @@ func (pl *placement) readPods(s *cluster.State, addr netip.Addr, now time.Time) 
 	pl.siblings, _ = s.Siblings(addr)
 }
 
+// forgetPods is readPods for an address that no Service holds. The pods of the next Service are then no change.
+func (pl *placement) forgetPods() {
+	pl.pods, pl.changed = cluster.Pods{}, time.Time{}
+}
+
 // spreads reports whether the address leaves an owner that has more than its share.
 func (pl *placement) spreads(now time.Time) bool {
 	if pl.allNodes && len(pl.nodes) == 0 { // any owner is as good as another

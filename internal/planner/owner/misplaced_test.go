@@ -342,6 +342,39 @@ func TestOwnersAreSpreadOverNodesWithNewPods(t *testing.T) {
 	}
 }
 
+// The claims outlive deleted Services, but the pods of new Services at those addresses have not changed.
+func TestNewServicesAtOldAddressesAreNoChangeOfPods(t *testing.T) {
+	for story, c := range map[string]struct {
+		recreated, spread bool
+	}{
+		"the Services are new": {recreated: true},
+		"only a pod is new":    {spread: true},
+	} {
+		f := newFollowing(t)
+		for i := range 11 {
+			f.services = append(f.services, plannertest.Service(fmt.Sprint("s", i), "Cluster", fmt.Sprint("192.0.2.", 101+i)))
+		}
+		all := f.ring
+		f.ring = all[:2]
+		f.pass(0)
+		f.pods("a@n1", "b@n3")
+		f.ring = all
+		f.pass(time.Hour)
+		f.expect("a node returns")
+		if c.recreated {
+			f.pods() // the EndpointSlices can go first
+			for _, svc := range f.services {
+				f.service(svc.Name, cluster.Service{})
+			}
+			f.pass(UnheldTime / 2)
+		}
+		f.pods("a@n1", "c@n3")
+		if f.pass(time.Hour); len(f.moves) > 0 != c.spread {
+			t.Errorf("%s: the moves are %q, want some: %t", story, f.moves, c.spread)
+		}
+	}
+}
+
 // A node that returns gets a share of the addresses, if that breaks no connection, and no address moves twice.
 func TestOwnersAreRebalancedWhereAllNodesServe(t *testing.T) {
 	for story, c := range map[string]struct {
