@@ -30,6 +30,7 @@ type Service struct {
 	Affinity   bool           // all connections of a client go to one endpoint
 	SameNode   bool           // trafficDistribution is PreferSameNode: a node with endpoints uses no others
 	Ports      []int32
+	Protocols  Protocols
 	Listed     []Listed // all endpoints, sorted by address
 
 	TCPPorts []uint16       // that other nodes may try
@@ -43,7 +44,6 @@ type Service struct {
 	Servers map[netip.AddrPort]uint16
 
 	udp      map[string]uint16 // its UDP ports, by name
-	notTCP   bool              // it has a port of another protocol
 	local    bool              // externalTrafficPolicy is Local
 	selector bool              // it has one
 }
@@ -107,10 +107,10 @@ func ServiceOf(svc *corev1.Service, observes bool) Service {
 		out.Held = addresses.From(service.Virtual, service.Foreign)
 	}
 	out.Egress, _ = service.Egress(svc)
+	out.Protocols = protocolsOf(svc.Spec.Ports)
 	for _, p := range svc.Spec.Ports {
 		out.Ports = append(out.Ports, p.Port)
 		isTCP := p.Protocol == "" || p.Protocol == corev1.ProtocolTCP
-		out.notTCP = out.notTCP || !isTCP
 		if p.Protocol == corev1.ProtocolUDP {
 			if out.udp == nil {
 				out.udp = map[string]uint16{}
@@ -174,7 +174,7 @@ func (b Backends) endsOn(node string) bool {
 func (s Service) equal(o Service) bool {
 	return s.UID == o.UID && s.Affinity == o.Affinity && s.Egress == o.Egress && maps.Equal(s.Pods, o.Pods) && maps.Equal(s.Servers, o.Servers) && slices.Equal(s.Ports, o.Ports) &&
 		slices.Equal(s.TCPPorts, o.TCPPorts) && slices.Equal(s.Clients, o.Clients) && s.Checks == o.Checks &&
-		s.notTCP == o.notTCP && s.local == o.local &&
+		s.Protocols == o.Protocols && s.local == o.local &&
 		slices.Equal(s.Listed, o.Listed) && s.SameNode == o.SameNode && maps.Equal(s.udp, o.udp) && slices.Equal(s.OnNodes, o.OnNodes) &&
 		slices.Equal(s.Held, o.Held) && s.IPv4.equal(o.IPv4) && s.IPv6.equal(o.IPv6) && maps.Equal(s.Labels, o.Labels)
 }

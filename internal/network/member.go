@@ -116,6 +116,13 @@ type Health struct {
 	// Lingering are addresses to which the member may still have connections, while only other nodes get new ones, and
 	// those with which its pods call out.
 	Lingering AddressFilter
+
+	// Flows are addresses to which the member may have lasting UDP flows. It is asked only for these.
+	Flows AddressFilter
+
+	// SeesEarlierRules: the member knows of a node whose rules ignore UDP flows, or did a moment ago. That is how a speaker
+	// that has just been upgraded learns that other nodes do not ask it for its flows yet.
+	SeesEarlierRules bool
 }
 
 // MaxMisplaced limits Health.Misplaced, so that a health usually fits into one packet. Further addresses follow when these have moved.
@@ -148,7 +155,15 @@ const (
 	PassingRules
 	// AnsweringRules send the packet back.
 	AnsweringRules
+	// FlowRules also do that with the packets of UDP flows. Earlier ones take such a packet for a new flow.
+	FlowRules
 )
+
+// Answer reports whether the rules send back the packets of TCP connections that their node does not know.
+func (r Rules) Answer() bool { return r >= AnsweringRules }
+
+// IgnoreFlows reports whether the rules steer, but neither search for UDP flows nor answer such searches.
+func (r Rules) IgnoreFlows() bool { return r != NoRules && r < FlowRules }
 
 // Equal reports whether two members are equal for all decisions.
 func (h Health) Equal(o Health) bool {
@@ -157,5 +172,6 @@ func (h Health) Equal(o Health) bool {
 		h.Ports == o.Ports && h.Lingering == o.Lingering && h.Rules == o.Rules &&
 		h.SteppedBack == o.SteppedBack && h.Echoes == o.Echoes && h.Impaired == o.Impaired && h.Outdated == o.Outdated &&
 		h.NoReturnPath == o.NoReturnPath && h.SawRewrite == o.SawRewrite && h.Flushed == o.Flushed &&
-		slices.Equal(h.Misplaced, o.Misplaced) && h.WantsTest == o.WantsTest && h.Test == o.Test
+		slices.Equal(h.Misplaced, o.Misplaced) && h.WantsTest == o.WantsTest && h.Test == o.Test &&
+		h.Flows == o.Flows && h.SeesEarlierRules == o.SeesEarlierRules
 }
