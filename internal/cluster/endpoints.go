@@ -35,7 +35,8 @@ type Endpoint struct {
 	Terminating bool         // it still serves: kube-proxy uses it if no endpoint of its node is ready (KEP-1669)
 	Pod         []netip.Addr // its addresses, if it is a pod on the speaker's own node
 
-	template uint64 // see templateOf
+	template   uint64 // see templateOf
+	forOwnNode bool   // its hints name its own node, and no other
 }
 
 // Listed is an endpoint in any condition. Its pod exists, and may have connections.
@@ -57,6 +58,7 @@ func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
 		is := Endpoint{Node: ptr.Deref(e.NodeName, ""), Ready: ptr.Deref(e.Conditions.Ready, true), template: templateOf(e)}
 		is.Unready = !is.Ready && !ptr.Deref(e.Conditions.Terminating, false)
 		is.Terminating = !is.Ready && !is.Unready && ptr.Deref(e.Conditions.Serving, true)
+		is.forOwnNode = e.Hints != nil && slices.Equal(e.Hints.ForNodes, []discoveryv1.ForNode{{Name: is.Node}})
 		out.Identity += identityOf(e)
 		if is.Node != "" && is.Node == self && s.Labels[discoveryv1.LabelManagedBy] == byController {
 			for _, text := range e.Addresses {
@@ -203,6 +205,8 @@ func backendsIn(all []Endpoints, family discoveryv1.AddressType, local bool) (b 
 			b.Used = serving
 		}
 		b.Replaced = replacedAmong(b.Used, endpoints)
+		lacksHint := func(e Endpoint) bool { return e.Ready && !e.forOwnNode } // kube-proxy then ignores all hints for nodes
+		b.SameNode = len(ready) > 0 && !slices.ContainsFunc(endpoints, lacksHint)
 		return b
 	}
 	b.Nodes, b.Terminating = map[string]int{}, map[string]struct{}{}

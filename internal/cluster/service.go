@@ -28,7 +28,7 @@ type Service struct {
 	Labels     labels.Set     // advertisements select the Service by them
 	IPv4, IPv6 Backends       // kube-proxy forwards each family to endpoints of the same family
 	Affinity   bool           // all connections of a client go to one endpoint
-	SameNode   bool           // trafficDistribution is PreferSameNode: a node with endpoints uses no others
+	SameNode   bool           // the Backends of a family have SameNode, or Kubernetes is about to write the hints for that
 	Ports      []int32
 	Protocols  Protocols
 	Listed     []Listed // all endpoints, sorted by address
@@ -46,6 +46,7 @@ type Service struct {
 	udp      map[string]uint16 // its UDP ports, by name
 	local    bool              // externalTrafficPolicy is Local
 	selector bool              // it has one
+	hinted   bool              // see getsNodeHints
 }
 
 // Checks is what the condition of a Service says about its reachability checks.
@@ -78,6 +79,9 @@ type Backends struct {
 	Used, Unready []string
 	// Replaced are those of Used whose pods are all being replaced.
 	Replaced []string
+	// SameNode: a node with ready endpoints uses no others. kube-proxy learns that from the hints of the endpoints, and ignores
+	// the Service's trafficDistribution.
+	SameNode bool
 	// Identity changes when an endpoint is added or removed, but not with its conditions. It is 0 without endpoints.
 	Identity uint64
 }
@@ -99,7 +103,7 @@ func ServiceOf(svc *corev1.Service, observes bool) Service {
 		UID: svc.UID, CreationTimestamp: svc.CreationTimestamp.Time, Labels: svc.Labels,
 		Held: addresses.From(service.Virtual), OnNodes: addresses.From(service.OnNode).Addrs(),
 		Affinity: svc.Spec.SessionAffinity == corev1.ServiceAffinityClientIP,
-		SameNode: ptr.Deref(svc.Spec.TrafficDistribution, "") == corev1.ServiceTrafficDistributionPreferSameNode,
+		hinted:   getsNodeHints(svc),
 		local:    svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
 		selector: len(svc.Spec.Selector) > 0,
 	}
@@ -130,6 +134,25 @@ func ServiceOf(svc *corev1.Service, observes bool) Service {
 	return out
 }
 
+// getsNodeHints reports whether Kubernetes gives each ready endpoint of a Service the hint for its own node. Addresses must not
+// follow pods while these hints are still missing, or while no pod is ready.
+func getsNodeHints(svc *corev1.Service) bool {
+	asks := ptr.Deref(svc.Spec.TrafficDistribution, "") == corev1.ServiceTrafficDistributionPreferSameNode
+	return asks && len(svc.Spec.Selector) > 0 && TopologyAnnotation(svc) == ""
+}
+
+// TopologyAnnotation returns the annotation because of which Kubernetes ignores the trafficDistribution of a Service, or "".
+func TopologyAnnotation(svc *corev1.Service) string {
+	name := corev1.DeprecatedAnnotationTopologyAwareHints // it has precedence
+	if _, isSet := svc.Annotations[name]; !isSet {
+		name = corev1.AnnotationTopologyMode
+	}
+	if mode := svc.Annotations[name]; mode != "Auto" && mode != "auto" {
+		return ""
+	}
+	return name
+}
+
 // PortsFor returns the TCP ports that client may try. There are none if the Service admits no connection from it.
 func (s Service) PortsFor(client netip.Addr) []uint16 {
 	if len(s.Clients) > 0 && !slices.ContainsFunc(s.Clients, func(p netip.Prefix) bool { return p.Contains(client) }) {
@@ -153,6 +176,7 @@ func (s Service) With(endpoints []Endpoints) Service {
 		return s
 	}
 	s.IPv4, s.IPv6 = backendsIn(endpoints, discoveryv1.AddressTypeIPv4, s.local), backendsIn(endpoints, discoveryv1.AddressTypeIPv6, s.local)
+	s.SameNode = s.IPv4.SameNode || s.IPv6.SameNode || s.hinted
 	return s
 }
 
@@ -182,7 +206,7 @@ func (s Service) equal(o Service) bool {
 func (b Backends) equal(o Backends) bool {
 	return b.Anywhere == o.Anywhere && maps.Equal(b.Nodes, o.Nodes) && maps.Equal(b.Terminating, o.Terminating) &&
 		slices.Equal(b.Used, o.Used) && slices.Equal(b.Unready, o.Unready) && slices.Equal(b.Replaced, o.Replaced) &&
-		b.Identity == o.Identity
+		b.SameNode == o.SameNode && b.Identity == o.Identity
 }
 
 // addrs returns the addresses, each once.

@@ -233,3 +233,47 @@ func TestOnlyWhatHeraldGaveIsAnnounced(t *testing.T) {
 		})
 	}
 }
+
+func TestHintsSayWhetherANodeUsesOnlyItsOwnPods(t *testing.T) {
+	const mode, deprecated = corev1.AnnotationTopologyMode, corev1.DeprecatedAnnotationTopologyAwareHints
+	pod := func(node string, ready bool, hints ...string) discoveryv1.Endpoint {
+		e := endpoint(node, &ready, &ready)
+		e.Hints = &discoveryv1.EndpointHints{}
+		for _, name := range hints {
+			e.Hints.ForNodes = append(e.Hints.ForNodes, discoveryv1.ForNode{Name: name})
+		}
+		return e
+	}
+	type pods = []discoveryv1.Endpoint
+	hinted, plain := pods{pod("n1", true, "n1"), pod("n2", true, "n2")}, pods{pod("n1", true), pod("n2", true)}
+	for _, c := range []struct {
+		story       string
+		pods        pods
+		annotations map[string]string
+		byHand      bool // the Service has no selector
+		now, soon   bool
+	}{
+		{story: "all pods have hints", pods: hinted, now: true, soon: true},
+		{story: "a pod that is not ready needs none", pods: append(pods{pod("n3", false)}, hinted...), now: true, soon: true},
+		{story: "Kubernetes has not written them yet", pods: plain, soon: true},
+		{story: "no pod is ready", pods: pods{pod("n1", false)}, soon: true},
+		{story: "an annotation prevents them", pods: plain, annotations: map[string]string{mode: "Auto"}},
+		{story: "so does its predecessor", pods: plain, annotations: map[string]string{deprecated: "auto"}},
+		{story: "which has precedence", pods: plain, annotations: map[string]string{deprecated: "Disabled", mode: "Auto"}, soon: true},
+		{story: "they are not removed yet", pods: hinted, annotations: map[string]string{mode: "Auto"}, now: true, soon: true},
+		{story: "a user writes endpoints with hints", pods: hinted, byHand: true, now: true, soon: true},
+		{story: "one of them has none", pods: append(pods{pod("n3", true)}, hinted...), byHand: true},
+		{story: "one of them is for another node", pods: pods{pod("n1", true, "n1", "n2"), pod("n2", true, "n2")}, byHand: true},
+	} {
+		svc := lbService("shop", corev1.ServiceExternalTrafficPolicyCluster, "192.0.2.100")
+		svc.Spec.TrafficDistribution = new(corev1.ServiceTrafficDistributionPreferSameNode)
+		maps.Copy(svc.Annotations, c.annotations)
+		if c.byHand {
+			svc.Spec.Selector = nil
+		}
+		got := read(svc, true, &discoveryv1.EndpointSlice{AddressType: discoveryv1.AddressTypeIPv4, Endpoints: c.pods})
+		if got.IPv4.SameNode != c.now || got.SameNode != c.soon {
+			t.Errorf("%s: SameNode is %t now and %t soon, want %t and %t", c.story, got.IPv4.SameNode, got.SameNode, c.now, c.soon)
+		}
+	}
+}

@@ -74,6 +74,9 @@ func endpointsOf(svc *corev1.Service, family corev1.IPFamily, pods []*corev1.Pod
 // has the zone of each node.
 func addTopology(s *discoveryv1.EndpointSlice, svc *corev1.Service, zones map[string]string) {
 	distribution := svc.Spec.TrafficDistribution
+	if strings.EqualFold(svc.Annotations[corev1.AnnotationTopologyMode], "Auto") {
+		distribution = nil // Kubernetes then writes at most hints for zones, which this lab omits
+	}
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]
 		var hints discoveryv1.EndpointHints

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/election"
@@ -116,7 +119,7 @@ func (e *explainer) dependence(scene planner.Scene, o planner.Outlook) {
 		return
 	}
 	forwarding := serving // to pods on other nodes
-	if len(pods) == 1 || svc.SameNode {
+	if len(pods) == 1 || backends.SameNode {
 		forwarding = difference(serving, pods)
 	}
 	step := Step{Title: "Dependencies", Address: o.Addr.String(), Verdict: VerdictOK, Text: "only the node of a connection's pod"}
@@ -171,11 +174,19 @@ func (e *explainer) withoutForwarding(scene planner.Scene, o planner.Outlook, sv
 	if !o.AllNodes {
 		settings = append(settings, "distribution: AllNodes in the advertisement")
 	}
-	if len(pods) > 1 && !svc.SameNode {
+	needsHints := len(pods) > 1 && !svc.Of(o.Addr).SameNode
+	if needsHints && ptr.Deref(e.svc.Spec.TrafficDistribution, "") != corev1.ServiceTrafficDistributionPreferSameNode {
 		settings = append(settings, "trafficDistribution: PreferSameNode in the Service")
 	}
-	if len(settings) == 0 || svc.Affinity {
+	var steps []string
+	if len(settings) > 0 {
+		steps = append(steps, "set "+strings.Join(settings, " and "))
+	}
+	if name := cluster.TopologyAnnotation(e.svc); needsHints && name != "" {
+		steps = append(steps, "remove the Service's annotation "+name+", which overrides trafficDistribution")
+	}
+	if len(steps) == 0 || svc.Affinity {
 		return local
 	}
-	return "set " + strings.Join(settings, " and ")
+	return strings.Join(steps, ", and ")
 }

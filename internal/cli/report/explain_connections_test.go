@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -28,6 +29,11 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 	addPod := func(node string) {
 		s.EndpointSlices[0].Endpoints = append(s.EndpointSlices[0].Endpoints, discoveryv1.Endpoint{NodeName: &node})
 	}
+	addHints := func() {
+		for i, e := range s.EndpointSlices[0].Endpoints {
+			s.EndpointSlices[0].Endpoints[i].Hints = &discoveryv1.EndpointHints{ForNodes: []discoveryv1.ForNode{{Name: *e.NodeName}}}
+		}
+	}
 	moveTo := func(node string) {
 		s.AnnouncementSlices = []v1beta1.AnnouncementSlice{slice(node, "0s 192.0.2.1 Owner L2")}
 	}
@@ -43,7 +49,9 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 		{func() { features.Steering.Reason = ""; moveTo("n2") }, onlyPod},
 		{func() { addPod("n3") }, "set distribution: AllNodes in the advertisement and trafficDistribution: PreferSameNode in the Service]"},
 		{func() { lan.Spec.Distribution = v1beta1.DistributionAllNodes }, "n2, n3 [to leave only the pod's node, set trafficDistribution"},
-		{func() { svc.Spec.TrafficDistribution = new("PreferSameNode") }, onlyPod},
+		{func() { svc.Annotations[corev1.AnnotationTopologyMode] = "Auto" }, "PreferSameNode in the Service, and remove the Service's annotation"},
+		{func() { svc.Spec.TrafficDistribution = new("PreferSameNode") }, "node, remove the Service's annotation service.kubernetes.io/topology-mode"},
+		{func() { delete(svc.Annotations, corev1.AnnotationTopologyMode); addHints() }, onlyPod},
 		{func() { lan.Spec.FollowPods = new(false) }, "n1 [to leave only the pod's node, set followPods: true in the advertisement]"},
 		{func() { features.Steering.State = v1beta1.FeatureOff; moveTo("n1") }, "set externalTrafficPolicy: Local"},
 		{func() { svc.Spec.ExternalTrafficPolicy = "Local" }, onlyPod},
