@@ -3206,6 +3206,11 @@ spec:
                     required:
                     - state
                     type: object
+                  udpSessions:
+                    description: |-
+                      udpSessions: steering keeps UDP sessions on their nodes, as it does TCP connections. That takes effect when all nodes
+                      with active steering report it. Speakers of earlier versions omit it.
+                    type: boolean
                 required:
                 - egress
                 - returnPath

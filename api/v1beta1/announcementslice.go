@@ -215,7 +215,7 @@ type Announcement struct {
 
 // The values of Announcement.Stays.
 const (
-	StaysFlows            = "Flows"           // UDP or SCTP flows may pass through the owner
+	StaysFlows            = "Flows"           // SCTP may pass through the owner, or UDP while nodes run an earlier version
 	StaysSessionAffinity  = "SessionAffinity" // the owner may have bound clients to pods
 	StaysPinned           = "Pinned"          // a user has moved the address there, or the speaker has found it there
 	StaysPodReplaced      = "PodReplaced"     // the other node's pod is being replaced

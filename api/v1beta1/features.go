@@ -11,6 +11,12 @@ type Features struct {
 	// returnPath: replies take the path of their requests.
 	ReturnPath Feature `json:"returnPath"`
 
+	// udpSessions: steering keeps UDP sessions on their nodes, as it does TCP connections. That takes effect when all nodes
+	// with active steering report it. Speakers of earlier versions omit it.
+	//
+	// +optional
+	UDPSessions bool `json:"udpSessions,omitempty"`
+
 	// outdated: the container does not answer, and its rules expire soon or lack a change. The node gets no
 	// further addresses, and gives up those with distribution AllNodes.
 	//
