@@ -11,6 +11,7 @@ import (
 
 	"heraldlb.io/herald/internal/cli/report"
 	"heraldlb.io/herald/internal/planner/owner"
+	"heraldlb.io/herald/internal/text"
 )
 
 func (a *app) drain() *cobra.Command {
@@ -24,7 +25,11 @@ other nodes before the drained one withdraws its routes. Addresses that no other
 
 The node gets the annotation ` + owner.AnnotationDrain + ` and receives no addresses while another node can announce them.
 Its pods and schedulability do not change: use kubectl drain for these. --undo removes the annotation. The node then announces its routes
-again, but addresses that moved by ARP and NDP do not return by themselves.`,
+again, but addresses that moved by ARP and NDP do not return by themselves.
+
+With steering, TCP connections and UDP sessions stay on the node until they end. A UDP session counts until it has been silent for
+30 seconds. The command warns of each Service whose UDP sessions, SCTP associations or session affinity it breaks, and drains the
+node anyway.`,
 		Example:           "heraldctl drain n2 --wait",
 		Args:              takes("the name of one Node", 1, 1),
 		ValidArgsFunction: completeOne(a, nodeNames),
@@ -50,6 +55,8 @@ again, but addresses that moved by ARP and NDP do not return by themselves.`,
 			if undo {
 				value = nil
 			}
+			d := drain{a, args[0]}
+			d.warn(cmd.Context(), undo)
 			if err := annotate(cmd.Context(), client, args[0], owner.AnnotationDrain, value); err != nil {
 				return err
 			}
@@ -61,7 +68,6 @@ again, but addresses that moved by ARP and NDP do not return by themselves.`,
 				_, err := fmt.Fprintf(a.Out, "node %s is draining: see heraldctl announcements --node %[1]s\n", args[0])
 				return err
 			}
-			d := drain{a, args[0]}
 			left, err := d.wait(cmd.Context(), timeout, ignoreConnections)
 			if err != nil {
 				return err
@@ -73,10 +79,10 @@ again, but addresses that moved by ARP and NDP do not return by themselves.`,
 		},
 	}
 	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node no longer announces any address and, with steering, serves no connection; exits with 3 if some are left after --timeout")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node no longer announces any address and, with steering, serves no TCP connection or UDP session; exits with 3 if some are left after --timeout")
 	cmd.Flags().BoolVar(&ignoreConnections, "ignore-connections", false, "with --wait, wait only until the addresses have moved")
 	cmd.Flags().BoolVar(&resetConnections, "reset-connections", false,
-		"like --wait, but reset the TCP connections that are left after --timeout, so that their clients connect again")
+		"like --wait, but reset the TCP connections that are left after --timeout, and let other nodes serve the UDP sessions")
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait with --wait")
 	return cmd
 }
@@ -85,6 +91,28 @@ again, but addresses that moved by ARP and NDP do not return by themselves.`,
 type drain struct {
 	*app
 	node string
+}
+
+// warn prints the traffic that the drain, or its end, will break. It never fails: a drain needs only the right to patch the Node.
+func (d drain) warn(ctx context.Context, undo bool) {
+	what, change := "the drain", report.Change{Drain: []string{d.node}}
+	if undo {
+		what, change = "the end of the drain", report.Change{Undrain: []string{d.node}}
+	}
+	s, _, err := d.snapshot(ctx, want{useful: predictable.needed})
+	if err != nil {
+		return
+	}
+	fragile := report.FragileServices(s)
+	if len(fragile) == 0 {
+		return
+	}
+	if why := report.Unpredictable(s); why != "" {
+		fmt.Fprintf(d.Err, "warning: whether %s breaks UDP sessions, SCTP associations or session affinity of %s is %s\n",
+			what, text.First(fragile, 3), why)
+		return
+	}
+	d.warnOf(what, report.Simulate(s, change).Disruptions)
 }
 
 // remainder is what still depends on a draining node.

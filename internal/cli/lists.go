@@ -124,13 +124,13 @@ func (a *app) events() *cobra.Command {
 
 func (a *app) speakers() *cobra.Command {
 	return a.list("speakers", "List the speakers and their state", "heraldctl speakers",
-		want{needed: []part{speakerStates}, useful: []part{speakerProbes, daemonSet, nodes, announcementSlices}},
+		want{needed: []part{speakerStates}, useful: []part{speakerProbes, daemonSet, nodes, announcementSlices, services}},
 		func(s *report.Snapshot) error {
 			all := report.Speakers(s)
 			return printList(a, all, func(sp report.Speaker) string { return "node/" + sp.Node },
 				func(w io.Writer) {
 					a.table(w, report.SpeakerTable(all), "No speakers found: nothing is announced.")
-					if survival := report.Survival(all); survival.Text != "" {
+					if survival := report.Survival(s, all); survival.Text != "" {
 						fmt.Fprintf(w, "\n%s %s.\n", report.Connections, survival.Text)
 					}
 				})

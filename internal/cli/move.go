@@ -29,7 +29,10 @@ func (a *app) move() *cobra.Command {
 		Long: `Move addresses that are announced by ARP or NDP to a node. The new node announces an address before the old one stops.
 The request is the annotation ` + owner.AnnotationMove + ` on the Node. It expires after --timeout, and is removed
 at the end. The addresses stay on the new node until their pods change or it is cordoned. If all nodes serve them, they can also
-leave because it has more than its share. Nodes that could not keep an address are rejected.`,
+leave because it has more than its share. Nodes that could not keep an address are rejected.
+
+With steering, TCP connections and UDP sessions survive a move. The command warns of each Service whose UDP sessions, SCTP
+associations or session affinity it breaks, and moves the address anyway.`,
 		Example:           "heraldctl move 192.0.2.100 2001:db8:1::1:0 --to n2",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.complete(addresses),
@@ -92,6 +95,9 @@ func (a *app) relocate(ctx context.Context, addrs []netip.Addr, to string, timeo
 			return fmt.Errorf("%s of %s is not announced by ARP or NDP, so it cannot be moved: see heraldctl explain service %s", r.Address, strings.Join(r.Services, ", "), r.Services[0])
 		}
 	}
+	for _, r := range all {
+		a.warnOf("the move", r.Disruptions)
+	}
 	missing := slices.DeleteFunc(slices.Clone(all), report.Relocation.Done)
 	if len(missing) > 0 { // the request also names those that are there, so that they do not make room for the others
 		if missing, err = a.requestMove(ctx, client, s, all, to, timeout); err != nil {
@@ -113,6 +119,13 @@ func (a *app) relocate(ctx context.Context, addrs []netip.Addr, to string, timeo
 		fmt.Fprintf(a.Out, "%s is not announced from node %s after %s, but still from %s: %s\n", m.Address, to, timeout, m.From, why)
 	}
 	return attention(len(missing) > 0)
+}
+
+// warnOf prints the traffic that a change breaks.
+func (a *app) warnOf(change string, all []report.Disruption) {
+	for _, d := range all {
+		fmt.Fprintf(a.Err, "warning: %s breaks %s\n", change, d)
+	}
 }
 
 func byBGP(a report.Announcement) bool { return a.Protocol == v1beta1.ProtocolBGP }

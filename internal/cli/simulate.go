@@ -23,8 +23,9 @@ func (a *app) simulate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate --without NODE[,NODE] | --drain NODE | -f FILE",
 		Short: "Predict the effect of a change, without making it",
-		Long: `Predict the effect of a change, without making it: which addresses would move, and which would no longer be announced. The
-result is computed from the live state, with the code of the controller and the speakers. Exits with 3 if something would be lost.`,
+		Long: `Predict the effect of a change, without making it: which addresses would move, which would no longer be announced, and
+which UDP sessions, SCTP associations or session affinity would break. The result is computed from the live state, with the code of
+the controller and the speakers. Exits with 3 if an address would be lost, or an object rejected.`,
 		Example: "heraldctl simulate --without n2",
 		Args:    takes("", 0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -109,6 +110,9 @@ func (a *app) simulation(w io.Writer, s report.Simulation) {
 	}
 	rerouted(w, s.Routers, "announced by BGP from", "from")
 	rerouted(w, s.Connections, "new connections served by", "by")
+	for _, d := range s.Disruptions {
+		fmt.Fprintf(w, "%s  This would break %s\n", a.paint("warning", report.Warn), d)
+	}
 	for _, c := range s.Serving {
 		fmt.Fprintf(w, "Node %s. To wait for them: heraldctl drain %s --wait\n", c, c.Node)
 	}

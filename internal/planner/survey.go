@@ -42,9 +42,11 @@ type Outlook struct {
 	Routes   []Route            // by node
 
 	// AllNodes is true if an advertisement of the address has distribution AllNodes. Serving are the nodes that get its new TCP
-	// connections. If there are none, each node serves the connections that reach it.
+	// connections and UDP sessions. If there are none, each node serves the connections that reach it.
 	AllNodes bool
 	Serving  []steering.Node
+	// Hashed are the nodes that get the traffic for which steering does not search, such as SCTP.
+	Hashed []steering.Node
 
 	// FollowsPods is false if an advertisement of the address has followPods false.
 	FollowsPods bool
@@ -120,7 +122,8 @@ func (p speaker) outlook(addr netip.Addr, steers map[string]bool, peers map[stri
 	}
 	o.Owner = p.owner.Expected(addr)
 	o.Verdicts, o.Mismatch = election.Explain(p.Candidates(addr), o.Owner), owner.Mismatch(p.State, addr)
-	o.AllNodes, o.Serving = p.AllNodes(addr), p.serving.SetOf(addr, steers).ForTCP()
+	set := p.serving.SetOf(addr, steers)
+	o.AllNodes, o.Serving, o.Hashed = p.AllNodes(addr), set.ForTCP(), set.Nodes
 	o.FollowsPods, o.Routed = p.FollowsPods(addr), p.Routed(addr)
 	for _, node := range slices.Sorted(maps.Keys(peers)) {
 		prefixes, why, _ := p.routes.Eligible(addr, node, true)

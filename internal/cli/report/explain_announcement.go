@@ -16,10 +16,8 @@ import (
 
 // announcement checks the steps from each address to the nodes that receive its traffic.
 func (e *explainer) announcement(held []service.Held) {
-	scene, outlooks := e.scene(e.config), map[netip.Addr]planner.Outlook{}
-	for _, o := range planner.Survey(scene) {
-		outlooks[o.Addr] = o
-	}
+	scene := e.scene(e.config)
+	outlooks, f := outlooksOf(scene), newForecast(scene, e.speakers)
 	for _, h := range held {
 		o := outlooks[h.Addr]
 		if o.Pool == "" {
@@ -35,9 +33,10 @@ func (e *explainer) announcement(held []service.Held) {
 				e.routers(o)
 			}
 		}
-		e.connections(o)
+		e.connections(f, o)
 		e.placement(o.Addr)
-		e.dependence(scene, o)
+		e.dependence(f, o)
+		e.disruptions(f, o)
 		e.currentAnnouncements(h.Addr)
 		e.clients(h.Addr)
 		e.nodeFaults(h.Addr)

@@ -20,8 +20,14 @@ import (
 )
 
 // connections describes which nodes serve connections if an advertisement distributes them to all nodes.
-func (e *explainer) connections(o planner.Outlook) {
-	step := Step{Title: "Connections", Address: o.Addr.String(), Verdict: VerdictOK, Text: "distributed to " + Count(len(o.Serving), "node")}
+func (e *explainer) connections(f forecast, o planner.Outlook) {
+	svc, serving := f.scene.Services[e.key], o.Serving
+	hashed := f.hashed(svc)
+	hasUDP := svc.Protocols.UDP || svc.Protocols.DNS
+	if len(hashed) > 0 && !svc.Protocols.TCP && (!hasUDP || len(f.earlier) > 0) { // it has no other protocols
+		serving = o.Hashed
+	}
+	step := Step{Title: "Connections", Address: o.Addr.String(), Verdict: VerdictOK, Text: "distributed to " + Count(len(serving), "node")}
 	if !o.AllNodes {
 		e.breakingConnections(o.Addr)
 		return
@@ -30,14 +36,17 @@ func (e *explainer) connections(o planner.Outlook) {
 		return
 	}
 	all := 0
-	for _, n := range o.Serving {
+	for _, n := range serving {
 		all += max(n.Weight, 1)
 	}
-	for _, n := range o.Serving {
+	for _, n := range serving {
 		step.Evidence = append(step.Evidence, fmt.Sprintf("%s: about %d %%", n.Name, 100*max(n.Weight, 1)/all))
 	}
+	if len(hashed) > 0 && len(serving) != len(o.Hashed) {
+		step.add(fmt.Sprintf("%s: distributed to %s: %s", list(hashed), Count(len(o.Hashed), "node"), text.First(namesOf(o.Hashed), 5)))
+	}
 	advice := ""
-	if len(o.Serving) == 0 {
+	if len(serving) == 0 {
 		step.Verdict, step.Text = VerdictWarning, "distribution is AllNodes, but no node can distribute connections: each serves what reaches it"
 		advice = problem.NotSteering.Remedy
 		for _, sp := range e.speakers {
@@ -69,7 +78,7 @@ func (e *explainer) breakingConnections(addr netip.Addr) {
 
 // whyItStays has the text for each value of v1beta1.Announcement.Stays that the owner of an address can report.
 var whyItStays = map[string]string{
-	v1beta1.StaysFlows:            "a move would break UDP or SCTP flows. It moves when these have ended, or its only pod is replaced",
+	v1beta1.StaysFlows:            "a move would break SCTP associations, or UDP sessions while a node runs an earlier version. It moves when these have ended, or its only pod is replaced",
 	v1beta1.StaysSessionAffinity:  "a move would end the session affinity of its clients. It moves when its only pod is replaced",
 	v1beta1.StaysPinned:           "a user has moved it there, or the speaker has restarted. It can move when a pod is deleted, or the node is cordoned",
 	v1beta1.StaysPodReplaced:      "the pods on other nodes are being replaced",
@@ -88,7 +97,8 @@ func (e *explainer) placement(addr netip.Addr) {
 		return
 	case v1beta1.StaysAvoided:
 		step.Text = fmt.Sprintf("routers avoid node %s after its cordon, until all nodes steer and all traffic would survive its return. "+
-			"UDP and session affinity would not. To end that although connections may break, "+
+			"SCTP and session affinity would not, nor would UDP sessions while a node runs an earlier version. "+
+			"To end that although connections may break, "+
 			"run heraldctl drain %[1]s --wait --ignore-connections, then heraldctl drain %[1]s --undo", node)
 	default:
 		step.Text = fmt.Sprintf("stays on node %s: %s", node, cmp.Or(whyItStays[reason], reason))
@@ -111,8 +121,12 @@ func (e *explainer) stays(addr netip.Addr) (node, reason string) {
 }
 
 // dependence describes with which nodes a new connection would end, and how to leave only that of its pod.
-func (e *explainer) dependence(scene planner.Scene, o planner.Outlook) {
-	svc, serving := scene.Services[e.key], nodesWithNewConnections(o)
+func (e *explainer) dependence(f forecast, o planner.Outlook) {
+	svc := f.scene.Services[e.key]
+	serving := f.preferredNodes(o)
+	if len(f.hashed(svc)) > 0 {
+		serving = f.hashedNodes(o)
+	}
 	backends := svc.Of(o.Addr)
 	pods := slices.Compact(slices.Clone(backends.Used))
 	if e.unknown(sceneInputs) != "" || len(serving) == 0 || len(pods)+len(backends.Nodes) == 0 {
@@ -125,47 +139,68 @@ func (e *explainer) dependence(scene planner.Scene, o planner.Outlook) {
 	step := Step{Title: "Dependencies", Address: o.Addr.String(), Verdict: VerdictOK, Text: "only the node of a connection's pod"}
 	if backends.Anywhere && len(forwarding) > 0 {
 		step.Text = "the node of a connection's pod, and the one that forwards it there: " + text.First(forwarding, 5)
-		step.add("to leave only the pod's node, " + e.withoutForwarding(scene, o, svc, pods))
+		remedy := "to leave only the pod's node, " + e.withoutForwarding(f, o, svc, pods)
+		var broken []string // each remedy makes other nodes serve the address
+		for _, t := range f.fragile(svc, o, pods) {
+			broken = append(broken, t.traffic)
+		}
+		if len(broken) > 0 {
+			remedy += ". That breaks current " + list(broken)
+		}
+		step.add(remedy)
 	}
 	e.step(step)
 }
 
-// nodesWithNewConnections returns the nodes whose kube-proxy chooses the pods for an address; sorted.
-func nodesWithNewConnections(o planner.Outlook) []string {
-	if len(o.Serving) > 0 {
-		return servingNodes(o)
+// disruptions describes the traffic of the Service that breaks when other nodes serve it. It adds no step if there is none.
+func (e *explainer) disruptions(f forecast, o planner.Outlook) {
+	eligible := eligibleNodes(o)
+	if e.unknown(sceneInputs) != "" || len(entryNodes(o)) == 0 || len(eligible) < 2 {
+		return
 	}
+	step := Step{Title: "Disruptions", Address: o.Addr.String(), Verdict: VerdictOK}
+	for _, t := range f.fragile(f.scene.Services[e.key], o, eligible) {
+		change := "a move of the address"
+		if len(o.Serving) > 0 || len(o.BGP) > 0 {
+			change = fmt.Sprintf("a change of the serving nodes (%s)", text.First(t.nodes(o), 5))
+		}
+		step.add(fmt.Sprintf("%s breaks %s: %s", change, t.traffic, t.why))
+	}
+	if step.Text != "" {
+		e.step(step)
+	}
+}
+
+// eligibleNodes returns the nodes that announce an address, or could; sorted.
+func eligibleNodes(o planner.Outlook) []string {
 	nodes := announcingToRouters(o)
-	if o.Owner != "" {
-		nodes = append(nodes, o.Owner)
+	for _, v := range o.Verdicts {
+		if !v.Reason.Unfit() && v.Reason != election.Draining {
+			nodes = append(nodes, v.Node)
+		}
 	}
-	slices.Sort(nodes)
-	return slices.Compact(nodes)
+	return union(nodes)
 }
 
 // withoutForwarding returns what to do so that connections to a Service with policy Cluster are served by the nodes of their pods.
-func (e *explainer) withoutForwarding(scene planner.Scene, o planner.Outlook, svc cluster.Service, pods []string) string {
+func (e *explainer) withoutForwarding(f forecast, o planner.Outlook, svc cluster.Service, pods []string) string {
 	const local = "set externalTrafficPolicy: Local in the Service"
-	eligible := announcingToRouters(o)
-	for _, v := range o.Verdicts {
-		if !v.Reason.Unfit() && v.Reason != election.Draining {
-			eligible = append(eligible, v.Node)
-		}
-	}
-	allSteer := !slices.ContainsFunc(scene.Members, func(m network.Member) bool { return !m.Health.Steers })
+	allSteer := !slices.ContainsFunc(f.scene.Members, func(m network.Member) bool { return !m.Health.Steers })
 	onlyOwnerServes := !o.AllNodes && len(o.BGP) == 0
 	_, reason := e.stays(o.Addr)
 	mayMove := reason == "" || reason == v1beta1.StaysPinned
 	cannotPassOn := slices.Contains([]string{v1beta1.StaysPacketsRewritten, v1beta1.StaysUntested, v1beta1.StaysNoSharedSubnet}, reason)
-	switch others := difference(pods, eligible); {
+	switch others := difference(pods, eligibleNodes(o)); {
 	case len(others) > 0:
 		return "run the pods on nodes that can announce the address, and not on " + text.First(others, 5)
 	case len(o.Services) > 1:
 		return "give the Service an address of its own, or run the pods of all Services at this address on one node"
 	case !allSteer || cannotPassOn:
 		return local
-	case mayMove && onlyOwnerServes && len(pods) == 1 && o.FollowsPods && scene.Stays(o.Addr, pods[0]) == election.Fit:
+	case mayMove && onlyOwnerServes && len(pods) == 1 && o.FollowsPods && f.scene.Stays(o.Addr, pods[0]) == election.Fit:
 		return fmt.Sprintf("run heraldctl move %s --to %s", o.Addr, pods[0])
+	case svc.Affinity || len(f.hashed(svc)) > 0:
+		return local
 	}
 	var settings []string
 	if !o.FollowsPods {
@@ -185,7 +220,7 @@ func (e *explainer) withoutForwarding(scene planner.Scene, o planner.Outlook, sv
 	if name := cluster.TopologyAnnotation(e.svc); needsHints && name != "" {
 		steps = append(steps, "remove the Service's annotation "+name+", which overrides trafficDistribution")
 	}
-	if len(steps) == 0 || svc.Affinity {
+	if len(steps) == 0 {
 		return local
 	}
 	return strings.Join(steps, ", and ")

@@ -42,7 +42,7 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 		want string
 	}{
 		{func() { addPod("n2"); moveTo("n1") }, "forwards it there: n1 [to leave only the pod's node, run heraldctl move 192.0.2.1 --to n2]"},
-		{func() { s.AnnouncementSlices[0].Announcements[0].Stays = v1beta1.StaysFlows }, "stays on node n1: a move would break UDP"},
+		{func() { s.AnnouncementSlices[0].Announcements[0].Stays = v1beta1.StaysFlows }, "stays on node n1: a move would break SCTP"},
 		{func() {}, "[to leave only the pod's node, set distribution: AllNodes in the advertisement]"},
 		{func() { s.AnnouncementSlices[0].Announcements[0].Stays = v1beta1.StaysUntested }, "node, set externalTrafficPolicy: Local"},
 		{func() { features.Steering.Reason = v1beta1.ReasonPacketsRewritten }, "can break when they move: "},

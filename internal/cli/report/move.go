@@ -7,6 +7,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/election"
+	"heraldlb.io/herald/internal/planner"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/service"
 )
@@ -18,6 +19,8 @@ type Relocation struct {
 	From     string   // the node that announces it by ARP and NDP, or empty
 	To       string
 	Obstacle string // why the address would not stay on the new node; empty if it would
+
+	Disruptions []Disruption
 }
 
 // Done reports whether the requested node already announces the address.
@@ -27,6 +30,7 @@ func (r Relocation) Done() bool { return r.From == r.To }
 func Relocations(s *Snapshot, addrs []netip.Addr, to string) []Relocation {
 	cfg, _ := config.New(s.Resources)
 	scene := s.scene(cfg)
+	outlooks, f := outlooksOf(scene), newForecast(scene, Speakers(s))
 	out := make([]Relocation, len(addrs))
 	for i, addr := range addrs {
 		r := Relocation{Address: addr, Services: Holders(s, addr), From: scene.Claims[addr], To: to}
@@ -35,9 +39,17 @@ func Relocations(s *Snapshot, addrs []netip.Addr, to string) []Relocation {
 		} else if reason := scene.Stays(addr, to); reason != election.Fit {
 			r.Obstacle = fmt.Sprintf("%s (%s)", owner.Because(reason), reason)
 		}
+		r.Disruptions = f.ofMove(s.withSessions([]planner.Outlook{outlooks[addr]})[0], r.From, to)
 		out[i] = r
 	}
 	return out
+}
+
+// ofMove returns what breaks when an address gets another owner.
+func (f forecast) ofMove(o planner.Outlook, from, to string) []Disruption {
+	before, after := o, o
+	before.Owner, after.Owner = from, to
+	return f.disruptions(before, after)
 }
 
 // Holders returns the names of the Services that have an address.

@@ -20,6 +20,15 @@ var sceneInputs = []Input{InputSpeakers, InputAnnouncements, InputNodes, InputEn
 func (s *Snapshot) scene(cfg *config.Config) planner.Scene {
 	out := planner.Scene{News: cluster.News{Config: cfg, Nodes: map[string]cluster.Node{}, Services: s.served(s.EndpointSlices)},
 		Members: s.speakers().Members(Pointers(s.Speakers)), Claims: map[netip.Addr]string{}}
+	features := map[string]*v1beta1.Features{}
+	for i := range s.Speakers {
+		features[s.Speakers[i].Name] = s.Speakers[i].Status.Features
+	}
+	for i, m := range out.Members {
+		if m.Health.Steers {
+			out.Members[i].Health.Rules = rulesOf(features[m.Node])
+		}
+	}
 	for i := range s.Nodes {
 		out.Nodes[s.Nodes[i].Name] = cluster.NodeOf(&s.Nodes[i])
 	}
@@ -27,6 +36,15 @@ func (s *Snapshot) scene(cfg *config.Config) planner.Scene {
 		if a.ownsL2() {
 			out.Claims[a.source.Addr] = a.Node
 		}
+	}
+	return out
+}
+
+// outlooksOf returns the Survey of a Scene, by address.
+func outlooksOf(scene planner.Scene) map[netip.Addr]planner.Outlook {
+	out := map[netip.Addr]planner.Outlook{}
+	for _, o := range planner.Survey(scene) {
+		out[o.Addr] = o
 	}
 	return out
 }

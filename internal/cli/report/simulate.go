@@ -24,6 +24,7 @@ import (
 type Change struct {
 	Without []string          // nodes that are removed with their pods
 	Drain   []string          // nodes that are drained
+	Undrain []string          // nodes whose drain ends
 	Apply   *config.Resources // objects that are applied
 }
 
@@ -35,6 +36,8 @@ type Simulation struct {
 	Routers     []Rerouting    `json:"routers"`     // addresses that other nodes would announce to routers
 	Connections []Rerouting    `json:"connections"` // addresses with distribution AllNodes whose new connections other nodes would serve
 	Services    []Readdressing `json:"services"`    // Services whose addresses would change
+	// Disruptions are UDP sessions, SCTP associations and session affinity that would break at addresses that stay announced.
+	Disruptions []Disruption `json:"disruptions,omitempty"`
 
 	Endpoints     int `json:"endpoints"`     // ready endpoints of all Services
 	GoneEndpoints int `json:"goneEndpoints"` // endpoints on removed nodes
@@ -81,7 +84,9 @@ func (s Simulation) Harmful() bool {
 }
 
 // Unpredictable returns why a Snapshot has too little data for a Simulation, or an empty string.
-func Unpredictable(s *Snapshot) string { return s.unknown(sceneInputs) }
+func Unpredictable(s *Snapshot) string {
+	return s.unknown(append([]Input{InputConfiguration}, sceneInputs...))
+}
 
 // Simulate predicts the effect of a change with the code of the controller and the speakers.
 func Simulate(s *Snapshot, c Change) Simulation {
@@ -89,7 +94,9 @@ func Simulate(s *Snapshot, c Change) Simulation {
 	var memory config.Memory
 	cfg, problems := memory.New(s.Resources)
 	scene := s.scene(cfg)
-	before := planner.Survey(scene)
+	before, speakers := planner.Survey(scene), Speakers(s)
+	f := newForecast(scene, speakers)
+	f.removed = c.Without
 	endpoints := withoutNodes(s.EndpointSlices, c.Without)
 	scene.Services = s.served(endpoints)
 	applied := s.Resources
@@ -122,12 +129,15 @@ func Simulate(s *Snapshot, c Change) Simulation {
 		}
 	}
 	stops := func(sp Speaker) bool { return slices.Contains(c.Drain, sp.Node) || slices.Contains(c.Without, sp.Node) }
-	out.Serving = stillServing(keep(Speakers(s), stops))
+	out.Serving = stillServing(keep(speakers, stops))
 	for name, n := range scene.Nodes {
-		n.Draining = n.Draining || slices.Contains(c.Drain, name)
+		n.Draining = n.Draining && !slices.Contains(c.Undrain, name) || slices.Contains(c.Drain, name)
 		scene.Nodes[name] = n
 	}
-	out.compare(s.withSessions(before), s.withSessions(planner.Survey(scene)))
+	for i, m := range scene.Members {
+		scene.Members[i].Health.Draining = m.Health.Draining && !slices.Contains(c.Undrain, m.Node)
+	}
+	out.compare(f, s.withSessions(before), s.withSessions(planner.Survey(scene)))
 	return out
 }
 
@@ -147,7 +157,7 @@ func (s *Snapshot) withSessions(outlooks []planner.Outlook) []planner.Outlook {
 }
 
 // compare records the differences between two predictions.
-func (out *Simulation) compare(before, after []planner.Outlook) {
+func (out *Simulation) compare(f forecast, before, after []planner.Outlook) {
 	outlooks := map[netip.Addr][2]planner.Outlook{} // before and after
 	for i, all := range [][]planner.Outlook{before, after} {
 		for _, o := range all {
@@ -172,7 +182,8 @@ func (out *Simulation) compare(before, after []planner.Outlook) {
 			out.Kept++
 		}
 		reroute(&out.Routers, m.Address, fromBefore, fromAfter)
-		reroute(&out.Connections, m.Address, servingNodes(b), servingNodes(a))
+		reroute(&out.Connections, m.Address, f.distributedTo(b), f.distributedTo(a))
+		out.Disruptions = append(out.Disruptions, f.disruptions(b, a)...)
 	}
 }
 
@@ -183,12 +194,12 @@ func reroute(out *[]Rerouting, address string, before, after []string) {
 	}
 }
 
-// servingNodes returns the nodes that serve connections to the address together.
-func servingNodes(o planner.Outlook) (nodes []string) {
-	for _, n := range o.Serving {
-		nodes = append(nodes, n.Name)
+// distributedTo returns the nodes that serve connections to the address together, with any protocol of its Services.
+func (f forecast) distributedTo(o planner.Outlook) []string {
+	if slices.ContainsFunc(o.Services, func(key types.NamespacedName) bool { return len(f.hashed(f.scene.Services[key])) > 0 }) {
+		return namesOf(o.Hashed)
 	}
-	return nodes
+	return namesOf(o.Serving)
 }
 
 // announcingToRouters returns the nodes that announce the address to at least one router.

@@ -24,11 +24,12 @@ type Status struct {
 
 	Absent bool `json:"-"` // Herald is not installed
 
-	waiting []Finding       // the problems of Services that follow from their addresses
-	down    map[string]bool // the Services that clients cannot reach at all
-	reached map[string]bool // for each announced Service, whether other nodes reach all its addresses
-	peers   []Session
-	only    string // the namespace of the Services; empty for all
+	waiting  []Finding       // the problems of Services that follow from their addresses
+	down     map[string]bool // the Services that clients cannot reach at all
+	reached  map[string]bool // for each announced Service, whether other nodes reach all its addresses
+	peers    []Session
+	survival Cell
+	only     string // the namespace of the Services; empty for all
 }
 
 // Services are numbers of Herald's Services.
@@ -81,6 +82,7 @@ func state(s *Snapshot) Status {
 		down: map[string]bool{}, reached: map[string]bool{}, peers: Peers(s), only: s.only,
 	}
 	st.countServices(s)
+	st.survival = Survival(s, st.Speakers)
 	for _, p := range st.peers {
 		if p.State != "Disabled" {
 			st.Sessions.Total++
@@ -162,8 +164,8 @@ func (st Status) Summary() [][]Cell {
 	if names := st.unchecked(); len(names) > 0 && st.Verdict.Tone == Good {
 		add("Not checked", text.First(names, maxAffected)+" (heraldctl test says why)", Plain, "")
 	}
-	if survival := Survival(st.Speakers); survival.Text != "" {
-		add(Connections, survival.Text, survival.Tone, InputSpeakers)
+	if st.survival.Text != "" {
+		add(Connections, st.survival.Text, st.survival.Tone, InputSpeakers)
 	}
 
 	if n := st.Sessions; n.Total > 0 {

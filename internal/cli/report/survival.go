@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/text"
 )
 
@@ -14,7 +16,7 @@ const Connections = "Connections"
 
 // Survival says whether established connections survive when addresses move. The text is empty if no speaker announces.
 // A cluster without steering has no fault, so the tone is never worse than Plain.
-func Survival(speakers []Speaker) Cell {
+func Survival(s *Snapshot, speakers []Speaker) Cell {
 	running := keep(speakers, func(sp Speaker) bool { return sp.State == SpeakerReady && !sp.Observing })
 	var unknown, lacking, reasons []string
 	active := 0
@@ -45,7 +47,34 @@ func Survival(speakers []Speaker) Cell {
 	case !shareSubnet(running):
 		return Cell{Text: "survive moves only between nodes that share a subnet"}
 	}
-	return Cell{fmt.Sprintf("survive moves: steering works on %d nodes", active), Good}
+	works := fmt.Sprintf("survive moves: steering works on %d nodes", active)
+	if except := exceptions(s, running); len(except) > 0 {
+		return Cell{Text: works + ". A move or a drain can still break " + strings.Join(except, "; ")}
+	}
+	return Cell{works, Good}
+}
+
+// exceptions returns the traffic of the cluster's Services that the steering of these speakers does not keep.
+func exceptions(s *Snapshot, running []Speaker) (out []string) {
+	add := func(traffic, why string, has func(cluster.Service) bool) {
+		if s.unread(InputServices) {
+			out = append(out, traffic+why)
+		} else if names := servicesWith(s, has); len(names) > 0 {
+			out = append(out, traffic+" of "+text.First(names, 3)+why)
+		}
+	}
+	add(TrafficSCTP, "", func(svc cluster.Service) bool { return svc.Protocols.SCTP })
+	add(TrafficAffinity, "", func(svc cluster.Service) bool { return svc.Affinity })
+	var earlier []string
+	for _, sp := range running {
+		if rulesOf(sp.Features).IgnoreFlows() {
+			earlier = append(earlier, sp.Node)
+		}
+	}
+	if len(earlier) > 0 {
+		add(TrafficUDP, ", because "+earlierVersionOn(earlier), func(svc cluster.Service) bool { return svc.Protocols.UDP })
+	}
+	return out
 }
 
 // steering returns the state of steering on the node. It is zero if the speaker does not report it.

@@ -31,7 +31,7 @@ func TestSurvival(t *testing.T) {
 			steers("n1"), speaker("n2"), with("n3", v1beta1.FeatureStarting, ""),
 		},
 	} {
-		if got := Survival(Speakers(&Snapshot{Speakers: speakers})); got != want {
+		if got := Survival(&Snapshot{}, Speakers(&Snapshot{Speakers: speakers})); got != want {
 			t.Errorf("%v, want %v", got, want)
 		}
 	}
