@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/go-kit/log"
@@ -141,7 +143,12 @@ func (k *kernel) ProbePaths(t steering.Table, paths []steering.Path) ([]steering
 }
 
 func (k *kernel) Preflight(t steering.Table, leaving steering.Leaving) (steering.Preflight, error) {
-	return asAdmin(func() (steering.Preflight, error) { return preflight.Test(t, leaving) })
+	return asAdmin(func() (steering.Preflight, error) {
+		findings, err := preflight.Test(t, leaving)
+		hasNoFlows := func(addr netip.Addr) bool { return len(findings[addr].Flows) == 0 }
+		// Herald moves only what is known to survive, and a single datagram may have begun a session.
+		return findings, errors.Join(err, k.driver.AssumeLasting(slices.DeleteFunc(slices.Clone(t.UDP), hasNoFlows)))
+	})
 }
 
 func (k *kernel) ResetOrphans(t steering.Table) (done steering.Resets, again bool, err error) {
@@ -184,12 +191,18 @@ func (k *kernel) Unanswered(t steering.Table) error {
 	return privilege.With(privilege.NetAdmin, func() error { return k.unanswered.Forget(t) })
 }
 
-func (k *kernel) Count(t steering.Table) (int, error) {
-	count := conntrack.Count
+func (k *kernel) Count(t steering.Table, lasting network.AddressFilter) (int, error) {
 	if t.EndsKept {
-		count = reset.Left
+		return asAdmin(func() (int, error) { return reset.Left(t) })
 	}
-	return asAdmin(func() (int, error) { return count(t) })
+	return asAdmin(func() (int, error) { return conntrack.Count(t, lasting) })
+}
+
+func (k *kernel) Flows() (network.AddressFilter, error) {
+	if k.idle {
+		return network.AddressFilter{}, nil
+	}
+	return asAdmin(k.driver.Flows)
 }
 
 func (k *kernel) Lingering(t steering.Table) (network.AddressFilter, error) {

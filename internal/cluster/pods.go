@@ -3,8 +3,6 @@ package cluster
 import (
 	"net/netip"
 	"slices"
-
-	"k8s.io/apimachinery/pkg/types"
 )
 
 // Pods describes the pods of all Services that share an address.
@@ -15,16 +13,6 @@ type Pods struct {
 	SameNode, Affinity bool // of any Service
 	PolicyLocal        bool // a Service has externalTrafficPolicy Local
 	Protocols          Protocols
-}
-
-// SurvivesMoves reports whether steering keeps all traffic to an address when it enters through another node. It finds only TCP
-// connections, and each kube-proxy remembers session affinity for itself. With distribution AllNodes, the entry node decides nothing.
-func (s *State) SurvivesMoves(addr netip.Addr) bool {
-	suffers := func(key types.NamespacedName) bool {
-		svc := s.Services[key]
-		return svc.Affinity || svc.Protocols.SCTP || svc.Protocols.UDP || svc.Protocols.DNS
-	}
-	return !slices.ContainsFunc(s.Holders[addr], suffers) || s.AllNodes(addr)
 }
 
 // PodsOf returns the pods behind an address.
@@ -39,8 +27,8 @@ func (s *State) PodsOf(addr netip.Addr) (p Pods) {
 		p.SameNode = p.SameNode || svc.SameNode
 		p.Affinity = p.Affinity || svc.Affinity
 		p.PolicyLocal = p.PolicyLocal || svc.local
-		p.Protocols = p.Protocols.or(svc.Protocols)
 	}
+	p.Protocols = s.ProtocolsAt(addr)
 	return p
 }
 

@@ -1,7 +1,11 @@
 package cluster
 
 import (
+	"net/netip"
+	"slices"
+
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/internal/network"
 )
@@ -31,4 +35,39 @@ func protocolsOf(ports []corev1.ServicePort) (out Protocols) {
 
 func (p Protocols) or(o Protocols) Protocols {
 	return Protocols{TCP: p.TCP || o.TCP, SCTP: p.SCTP || o.SCTP, DNS: p.DNS || o.DNS, UDP: p.UDP || o.UDP}
+}
+
+// ProtocolsAt returns the protocols of all Services that share an address.
+func (s *State) ProtocolsAt(addr netip.Addr) (p Protocols) {
+	for _, key := range s.Holders[addr] {
+		p = p.or(s.Services[key].Protocols)
+	}
+	return p
+}
+
+// SurvivesMoves reports whether steering keeps all traffic to an address when it enters through another node. It does not find SCTP
+// associations, and each kube-proxy remembers session affinity for itself. With distribution AllNodes, the entry node decides nothing.
+func (s *State) SurvivesMoves(addr netip.Addr) bool {
+	suffers := func(key types.NamespacedName) bool {
+		svc := s.Services[key]
+		return svc.Affinity || svc.Protocols.SCTP || svc.Protocols.UDP && !s.FindsFlows
+	}
+	return !slices.ContainsFunc(s.Holders[addr], suffers) || s.AllNodes(addr)
+}
+
+// updateFindsFlows updates FindsFlows. That is a change for each address with UDP.
+func (s *State) updateFindsFlows() {
+	finds := true
+	for _, m := range s.Members {
+		finds = finds && !m.Health.Rules.IgnoreFlows() && !m.Health.SeesEarlierRules
+	}
+	if finds == s.FindsFlows {
+		return
+	}
+	s.FindsFlows = finds
+	for addr := range s.Holders {
+		if s.ProtocolsAt(addr).UDP {
+			s.changes.Addresses[addr] = struct{}{}
+		}
+	}
 }

@@ -40,6 +40,8 @@ type State struct {
 
 	// RewrittenAt is the first member that has seen the network change packets between nodes, or empty.
 	RewrittenAt string
+	// FindsFlows means that searches find UDP flows on all nodes that steer. They do not during an upgrade from earlier rules.
+	FindsFlows bool
 
 	changes     Changes                // since the last Update
 	electorates map[string]*Electorate // cleared when the configuration or the subnets change
@@ -187,6 +189,9 @@ func newChanges() Changes {
 
 // Update evaluates what was set since the last call, and returns what changed.
 func (s *State) Update(now time.Time) Changes {
+	if len(s.changes.Nodes) > 0 {
+		s.updateFindsFlows()
+	}
 	c := s.changes
 	c.At = now
 	s.updateView(now)

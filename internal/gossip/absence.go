@@ -299,7 +299,7 @@ func (s *absences) set(a *absence, p phase, m record) {
 	if p != checking {
 		a.member = record{instance: m.instance, revision: m.revision, latest: m.revision, Member: Member{Node: m.Node, Addr: m.Addr, Version: m.Version, Away: true,
 			Health: Health{Interfaces: m.Health.Interfaces, Held: m.Health.Held, ServicePathDown: m.Health.ServicePathDown, Unheard: m.Health.Unheard,
-				Lingering: m.Health.Lingering, Rules: m.Health.Rules, SteppedBack: m.Health.SteppedBack,
+				Lingering: m.Health.Lingering, Flows: m.Health.Flows, Rules: m.Health.Rules, SteppedBack: m.Health.SteppedBack,
 				SawRewrite: m.Health.SawRewrite, Flushed: m.Health.Flushed,
 				Impaired: m.Health.Impaired, Outdated: m.Health.Outdated, NoReturnPath: m.Health.NoReturnPath}}}
 	}

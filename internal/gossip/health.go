@@ -88,6 +88,13 @@ const (
 	flagFailedTest   = 1 << 7
 )
 
+// The fourth byte of flags.
+const (
+	flagFlowRules        = 1 << 0
+	flagFlows            = 1 << 1 // the filter follows
+	flagSeesEarlierRules = 1 << 2
+)
+
 const (
 	flagARP       = 1 << 0
 	flagNDP       = 1 << 1
@@ -112,6 +119,8 @@ const (
 //   - unless it is empty, the filter of the addresses with lingering connections
 //   - further flags
 //   - unless there are none, the number of misplaced addresses, and these in the format of the held ones
+//   - the flags about UDP
+//   - unless it is empty, the filter of the addresses with lasting UDP flows
 func (m meta) encode(limit int) []byte {
 	version := m.version[:min(len(m.version), maxVersion)]
 	tail := append([]byte{byte(len(version))}, version...)
@@ -169,6 +178,10 @@ func (m meta) appendDetails(b []byte, limit int) []byte {
 		all = append(all, m.Lingering[:]...)
 	}
 	all = m.appendMisplaced(append(all, m.furtherFlags()))
+	all = append(all, m.udpFlags())
+	if m.Flows != (network.AddressFilter{}) {
+		all = append(all, m.Flows[:]...)
+	}
 	if len(all) > limit {
 		b[1] |= flagExcerpt
 		return b
@@ -210,7 +223,7 @@ func (m meta) flags() byte {
 
 func (m meta) moreFlags() byte {
 	return flag(m.ServicePathSilent, flagServicePathSilent) | flag(m.Lingering != network.AddressFilter{}, flagLingering) |
-		flag(m.Rules != network.NoRules, flagRules) | flag(m.Rules == network.AnsweringRules, flagAnsweringRules) |
+		flag(m.Rules != network.NoRules, flagRules) | flag(m.Rules.Answer(), flagAnsweringRules) |
 		flag(m.SteppedBack, flagSteppedBack) | flag(m.Echoes, flagEchoes) |
 		flag(m.Impaired.IPv4, flagImpairedIPv4) | flag(m.Impaired.IPv6, flagImpairedIPv6)
 }
@@ -220,6 +233,23 @@ func (m meta) furtherFlags() byte {
 		flag(m.SawRewrite, flagSawRewrite) | flag(m.Flushed, flagFlushed) |
 		flag(len(m.Misplaced) > 0, flagMisplaced) | flag(m.WantsTest, flagWantsTest) |
 		flag(m.Test == network.Passed, flagPassedTest) | flag(m.Test == network.Failed, flagFailedTest)
+}
+
+func (m meta) udpFlags() byte {
+	return flag(m.Rules == network.FlowRules, flagFlowRules) | flag(m.Flows != network.AddressFilter{}, flagFlows) |
+		flag(m.SeesEarlierRules, flagSeesEarlierRules)
+}
+
+// readUDP reads these flags, and what follows them.
+func (m *meta) readUDP(r *reader) {
+	flags := r.byte()
+	m.SeesEarlierRules = flags&flagSeesEarlierRules != 0
+	if flags&flagFlowRules != 0 {
+		m.Rules = network.FlowRules
+	}
+	if flags&flagFlows != 0 {
+		copy(m.Flows[:], r.bytes(len(m.Flows)))
+	}
 }
 
 func flag(set bool, bit byte) byte {
@@ -338,6 +368,9 @@ func decode(b []byte) (meta, error) {
 				addrs := r.addresses(int(r.byte()))
 				m.Misplaced = addrs[:min(len(addrs), network.MaxMisplaced)]
 			}
+		}
+		if len(r.b) > 0 { // version 8 ends here
+			m.readUDP(&r)
 		}
 	}
 	if r.short || len(m.version) > maxVersion {

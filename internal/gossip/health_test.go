@@ -33,6 +33,8 @@ func TestHealthEncoding(t *testing.T) {
 		{Outdated: true, Lingering: network.AddressFilter{1}},
 		{Rules: network.PassingRules},
 		{Rules: network.AnsweringRules},
+		{Rules: network.FlowRules, Flows: network.AddressFilter{2, 31: 0x40}, Misplaced: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
+		{SeesEarlierRules: true},
 		{ServicePathSilent: true, Lingering: network.AddressFilter{1, 31: 0x80}},
 		{Reached: []string{"n1", "n2"}},
 		{Reached: []string{"n1"}, Ports: network.SourcePorts{Among: 0x12345678, Kept: network.PortRanges{1 << 63, 15: 1}}},
@@ -103,9 +105,9 @@ func TestMalformedHealth(t *testing.T) {
 	m := meta{version: "v1", Health: Health{Interfaces: []Interface{{Name: "eth0", Subnets: []netip.Prefix{netip.MustParsePrefix("2001:db8::/64")}}},
 		Held: []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")}}}
 	whole := m.encode(512)
-	ports := len(whole) - 2 - 4 - 2 // version 5 of the speaker ends here, and version 4 before the number of reached nodes
+	ports := len(whole) - 3 - 4 - 2 // version 5 of the speaker ends here, and version 4 before the number of reached nodes
 	for i := range whole {
-		if i == ports || i == ports-1 || i >= len(whole)-2 { // versions 6 and 7 end before the second and third flags
+		if i == ports || i == ports-1 || i >= len(whole)-3 { // versions 6 to 8 end before the second to fourth flags
 			continue
 		}
 		if _, err := decode(whole[:i]); err == nil {

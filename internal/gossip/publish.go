@@ -55,6 +55,7 @@ func (m *record) addKnown(known record) {
 		m.revision, m.Health.Interfaces, m.Health.Held, m.Health.Ports = 0, known.Health.Interfaces, known.Health.Held, known.Health.Ports
 		m.Health.ServicePathSilent, m.Health.Reached = known.Health.ServicePathSilent, known.Health.Reached
 		m.Health.Lingering, m.Health.Rules, m.Health.Misplaced = known.Health.Lingering, known.Health.Rules, known.Health.Misplaced
+		m.Health.Flows, m.Health.SeesEarlierRules = known.Health.Flows, known.Health.SeesEarlierRules
 		if same {
 			m.revision = known.revision
 		}

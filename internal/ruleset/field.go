@@ -87,11 +87,14 @@ var (
 
 	State     = &Field{Name: "ct state", Type: hostInteger, Source: Conntrack, Key: 0}
 	Direction = &Field{Name: "ct direction", Type: integer(1), Source: Conntrack, Key: 1}
+	Status    = &Field{Name: "ct status", Type: hostInteger, Source: Conntrack, Key: 2}
 	// Expiration is how long the kernel keeps the entry of the connection without a further packet.
 	Expiration = &Field{Name: "ct expiration", Type: hostInteger, Source: Conntrack, Key: 5}
 
 	// RouteBack is the input interface if it leads to the packet's destination, and else 0.
 	RouteBack = &Field{Name: "fib daddr . iif oif", Type: hostInteger, Source: FIB}
+	// DestinationType is Local if the packet's destination is an address of this host.
+	DestinationType = &Field{Name: "fib daddr type", Type: hostInteger, Source: FIB}
 )
 
 // The Ethernet header. nft prints the names of its fields only after a check of the input interface. Packets fail this check on
@@ -124,13 +127,14 @@ var (
 var (
 	IPLength      = &Field{Name: "ip length", Type: integer(2), Source: NetworkHeader, Key: 2, Needs: isIPv4}
 	IPID          = &Field{Name: "ip id", Type: integer(2), Source: NetworkHeader, Key: 4, Needs: isIPv4, Header: 12, Position: 6}
-	IPFragment    = &Field{Name: "ip frag-off", Type: integer(2), Source: NetworkHeader, Key: 6, Needs: isIPv4}
+	IPFragment    = &Field{Name: "ip frag-off", Type: integer(2), Source: NetworkHeader, Key: 6, Needs: isIPv4, Checksum: 10}
 	IPTTL         = &Field{Name: "ip ttl", Type: integer(1), Source: NetworkHeader, Key: 8, Needs: isIPv4, Checksum: 10}
 	IPSource      = &Field{Name: "ip saddr", Type: ipv4Address, Source: NetworkHeader, Key: 12, Needs: isIPv4, Header: 12, Position: 11}
 	IPDestination = &Field{Name: "ip daddr", Type: ipv4Address, Source: NetworkHeader, Key: 16, Needs: isIPv4, Header: 12, Position: 12}
 
-	IPOriginalSource = &Field{Name: "ct original ip saddr", Type: ipv4Address, Source: OriginalTuple, Key: 19}
-	IPNextHop        = &Field{Name: "rt ip nexthop", Type: ipv4Address, Source: Route, Key: 1}
+	IPOriginalSource      = &Field{Name: "ct original ip saddr", Type: ipv4Address, Source: OriginalTuple, Key: 19}
+	IPOriginalDestination = &Field{Name: "ct original ip daddr", Type: ipv4Address, Source: OriginalTuple, Key: 20}
+	IPNextHop             = &Field{Name: "rt ip nexthop", Type: ipv4Address, Source: Route, Key: 1}
 )
 
 // The IPv6 header and its fragment header (RFC 8200, sections 3 and 4.5).
@@ -149,8 +153,9 @@ var (
 	// IP6FragmentID is the identification if the fragment header is the first one. nft cannot read "frag id" in Assign.
 	IP6FragmentID = raw(NetworkHeader, 44, 4, isIPv6...)
 
-	IP6OriginalSource = &Field{Name: "ct original ip6 saddr", Type: ipv6Address, Source: OriginalTuple, Key: 21}
-	IP6NextHop        = &Field{Name: "rt ip6 nexthop", Type: ipv6Address, Source: Route, Key: 2}
+	IP6OriginalSource      = &Field{Name: "ct original ip6 saddr", Type: ipv6Address, Source: OriginalTuple, Key: 21}
+	IP6OriginalDestination = &Field{Name: "ct original ip6 daddr", Type: ipv6Address, Source: OriginalTuple, Key: 22}
+	IP6NextHop             = &Field{Name: "rt ip6 nexthop", Type: ipv6Address, Source: Route, Key: 2}
 )
 
 // Transport headers.
@@ -164,6 +169,8 @@ var (
 	UDPSourcePort       = &Field{Name: "udp sport", Type: port, Source: TransportHeader, Key: 0, Needs: isUDP}
 	UDPDestinationPort  = &Field{Name: "udp dport", Type: port, Source: TransportHeader, Key: 2, Needs: isUDP}
 	SCTPDestinationPort = &Field{Name: "sctp dport", Type: port, Source: TransportHeader, Key: 2, Needs: isSCTP}
+	// UDPData is the first eight bytes of a datagram's data. nft prints the protocol, so a rule must match that itself.
+	UDPData = raw(TransportHeader, 8, 8)
 
 	ICMPType   = &Field{Name: "icmp type", Type: integer(1), Source: TransportHeader, Key: 0, Needs: isICMP}
 	ICMPID     = &Field{Name: "icmp id", Type: integer(2), Source: TransportHeader, Key: 4, Needs: isICMP, Header: 4, Position: 4}

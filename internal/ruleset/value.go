@@ -30,8 +30,10 @@ var (
 	ICMP   = Value{"icmp", "\x01"}
 	ICMPv6 = Value{"ipv6-icmp", "\x3a"}
 
-	EchoReply   = Value{"echo-reply", "\x00"} // RFC 792
-	EchoReplyV6 = Value{"echo-reply", "\x81"} // RFC 4443
+	EchoRequest   = Value{"echo-request", "\x08"}
+	EchoRequestV6 = Value{"echo-request", "\x80"}
+	EchoReply     = Value{"echo-reply", "\x00"} // RFC 792
+	EchoReplyV6   = Value{"echo-reply", "\x81"} // RFC 4443
 
 	SYN    = Value{"syn", "\x02"}
 	ACK    = Value{"ack", "\x10"}
@@ -39,11 +41,16 @@ var (
 
 	Invalid              = Value{"invalid", hostOrder(1)}
 	Established          = Value{"established", hostOrder(2)}
+	New                  = Value{"new", hostOrder(8)}
 	EstablishedOrNew     = Value{"established,new", hostOrder(2 | 8)}
 	InvalidOrNew         = Value{"invalid,new", hostOrder(1 | 8)}
 	InvalidOrEstablished = Value{"invalid,established", hostOrder(1 | 2)}
 	Reply                = Value{"reply", "\x01"}
 
+	// Assured is the Status of a flow that has gone on after its first reply. Confirmed is that of all packets but the first.
+	Assured, Confirmed = Value{"assured", hostOrder(4)}, Value{"confirmed", hostOrder(8)}
+
+	Local    = Value{"local", hostOrder(2)}
 	ThisHost = Value{"host", "\x00"}
 	Missing  = Value{"missing", "\x00"}
 	ethernet = Value{"ether", string(binary.NativeEndian.AppendUint16(nil, 1))}

@@ -13,7 +13,10 @@ type Pings interface {
 }
 
 // AnswerPings makes the loop answer pings of the addresses that this node serves. It must be called before Run.
-func (l *Loop) AnswerPings(p Pings) { partOf[*pingPart](l).driver = p }
+func (l *Loop) AnswerPings(p Pings) {
+	partOf[*pingPart](l).driver = p
+	partOf[*steeringPart](l).pings = true
+}
 
 // pingPart answers pings of the addresses through which clients reach pods.
 type pingPart struct {

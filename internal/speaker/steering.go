@@ -2,6 +2,7 @@ package speaker
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -34,6 +35,7 @@ type steeringPart struct {
 	kept     keptBy         // what table.Kept follows from
 	drained  bool           // this node was being drained at the last updateCount
 	egress   []serving.Egress
+	pings    bool // the speaker answers them
 	relays   bool // this node may have to pass on answers to pods of other nodes
 	returned bool // answers have left by the way of their requests since this speaker was started
 }
@@ -106,6 +108,9 @@ func (s *steeringPart) update(c *changes) time.Time {
 		s.wake, s.published.served = wake, t.Served
 		t.Egress, s.egress = s.serving.Egress(t.Links, c.now)
 		s.relays = len(t.Egress.Addresses) > 0
+		if s.pings {
+			t.Pinged = slices.SortedFunc(maps.Keys(s.arriving()), netip.Addr.Compare)
+		}
 		t.Return = s.returnPath(t.Addresses)
 		t.Neighbors = s.serving.Neighbors(t.Links, t.Return.Interfaces)
 		t.Paths = s.serving.Paths(t, s.likelyEntries())
@@ -191,6 +196,7 @@ func (s *steeringPart) addHealth(h *network.Health) {
 	}
 	status := s.status()
 	h.Ports, h.Lingering, h.Outdated = s.serving.SourcePorts(), status.AlsoHeld(), status.Outdated
+	h.Flows, h.SeesEarlierRules = status.Flows, s.serving.SeesEarlierRules()
 	h.Steers, h.Misplaced = status.Steers() && !s.rulesEnd, nil
 	if status.Steers() {
 		h.Misplaced = s.owner.Misplaced()
@@ -200,7 +206,7 @@ func (s *steeringPart) addHealth(h *network.Health) {
 	h.Impaired, h.Flushed, h.SawRewrite = s.impaired(), status.Flushed, status.Verdict.SawRewrite
 	h.Rules = network.NoRules
 	if status.Verdict.Works && !s.rulesEnd { // the rules stay in the kernel while the container restarts or hangs
-		h.Rules = network.AnsweringRules
+		h.Rules = network.FlowRules
 	}
 }
 

@@ -171,10 +171,10 @@ func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
 		{story: "there is no container", state: v1beta1.FeatureOff},
 		{story: "it is needed", allNodes: true, state: v1beta1.FeatureOff, condition: "NotSteering NoContainer"},
 		{story: "it starts, and the earlier rules are still there", statuses: []steering.Status{starting}, allNodes: true,
-			state: v1beta1.FeatureStarting, health: network.Health{Rules: network.AnsweringRules}},
+			state: v1beta1.FeatureStarting, health: network.Health{Rules: network.FlowRules}},
 		{story: "it waits for its probes", statuses: []steering.Status{probing}, allNodes: true, state: v1beta1.FeatureStarting},
 		{story: "it steers", statuses: []steering.Status{steers},
-			state: v1beta1.FeatureActive, health: network.Health{Steers: true, Echoes: true, Rules: network.AnsweringRules}},
+			state: v1beta1.FeatureActive, health: network.Health{Steers: true, Echoes: true, Rules: network.FlowRules}},
 		{story: "eBPF replaces kube-proxy", statuses: []steering.Status{refusing}, state: v1beta1.FeatureUnavailable},
 		{story: "and all nodes are to serve", statuses: []steering.Status{refusing}, allNodes: true,
 			state: v1beta1.FeatureUnavailable, condition: "NotSteering NoKubeProxy"},
@@ -183,23 +183,23 @@ func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
 		{story: "and all nodes are to serve", statuses: []steering.Status{filtered}, allNodes: true, state: v1beta1.FeatureUnavailable,
 			condition: "NotSteering SourceFiltered", health: network.Health{SteppedBack: true, Echoes: true}},
 		{story: "it hangs", statuses: []steering.Status{silent}, state: v1beta1.FeatureUnavailable,
-			condition: "NotSteering ContainerNotAnswering", health: network.Health{Rules: network.AnsweringRules}},
+			condition: "NotSteering ContainerNotAnswering", health: network.Health{Rules: network.FlowRules}},
 		{story: "its rules expire soon", statuses: []steering.Status{with(silent, func(s *steering.Status) { s.Outdated = true })},
 			state: v1beta1.FeatureUnavailable, condition: "NotSteering ContainerNotAnswering",
-			health: network.Health{Rules: network.AnsweringRules, Outdated: true}},
+			health: network.Health{Rules: network.FlowRules, Outdated: true}},
 		{story: "and with them the return path", statuses: []steering.Status{with(silent, func(s *steering.Status) { s.Outdated = true })},
 			ways: []string{"eth0", "eth1"}, state: v1beta1.FeatureUnavailable, condition: "NotSteering ContainerNotAnswering",
-			health: network.Health{Rules: network.AnsweringRules, Outdated: true, Impaired: both}},
+			health: network.Health{Rules: network.FlowRules, Outdated: true, Impaired: both}},
 		{story: "but it is off",
 			statuses: []steering.Status{with(silent, func(s *steering.Status) { s.Outdated, s.Returned.Off = true, true })},
 			ways:     []string{"eth0", "eth1"}, state: v1beta1.FeatureUnavailable, condition: "NotSteering ContainerNotAnswering",
-			health: network.Health{Rules: network.AnsweringRules, Outdated: true, NoReturnPath: true}},
+			health: network.Health{Rules: network.FlowRules, Outdated: true, NoReturnPath: true}},
 		{story: "the kernel has no egress hook", statuses: []steering.Status{returning(steers, noHook)}, allNodes: true,
-			state: v1beta1.FeatureActive, health: network.Health{Steers: true, Echoes: true, Rules: network.AnsweringRules}},
+			state: v1beta1.FeatureActive, health: network.Health{Steers: true, Echoes: true, Rules: network.FlowRules}},
 		{story: "the return path is lost",
 			statuses: []steering.Status{returning(steers, twoWays), returning(steers, noHook)},
 			state:    v1beta1.FeatureActive, condition: "ReturnPathLost KernelOptionMissing",
-			health: network.Health{Steers: true, Echoes: true, Rules: network.AnsweringRules, Impaired: both}},
+			health: network.Health{Steers: true, Echoes: true, Rules: network.FlowRules, Impaired: both}},
 	} {
 		l, container := speakingLoop(t, &fakeBGP{}, false), &fakeSteering{}
 		if l.started = true; c.statuses != nil {
@@ -376,7 +376,7 @@ func TestNodeReportsWhatHappensToConnectionsThatItDoesNotTranslate(t *testing.T)
 }
 
 func TestSpeakerThatLeavesReportsTheEndOfItsRules(t *testing.T) {
-	for why, want := range map[steering.Ending]network.Rules{steering.Restart: network.AnsweringRules, steering.Removal: network.NoRules} {
+	for why, want := range map[steering.Ending]network.Rules{steering.Restart: network.FlowRules, steering.Removal: network.NoRules} {
 		ends := why == steering.Removal
 		l := speakingLoop(t, &fakeBGP{}, false)
 		l.SteerBy(&fakeSteering{status: steers})

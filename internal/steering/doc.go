@@ -19,5 +19,7 @@
 // If the last one sends it back too, the serving node handles the packet as it would without steering. Only that node needs
 // to know the holders, so a search neither loops nor misses a node when other nodes disagree about them.
 //
+// UDP flows are found in the same way. The first packet of each is searched for too, so only holders with lasting flows are asked.
+//
 // The package only computes. Package rules turns a Table into rules, and package nft gives these to the kernel.
 package steering

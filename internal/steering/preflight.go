@@ -18,9 +18,9 @@ type Preflight map[netip.Addr]Finding
 type Finding struct {
 	// Revision is that of the address when the test began.
 	Revision int `json:"revision,omitempty"`
-	// Flows has the pods with flows of other protocols than TCP; sorted.
+	// Flows has the pods with flows of other protocols than TCP, except for DNS; sorted.
 	Flows []netip.Addr `json:"flows,omitempty"`
-	// Stays is why the TCP connections keep the address here: StaysPacketsRewritten or StaysUntested of v1beta1. It is empty if
+	// Stays is why TCP connections or UDP flows keep the address here: StaysPacketsRewritten or StaysUntested of v1beta1. It is empty if
 	// other nodes could pass them on.
 	Stays string `json:"stays,omitempty"`
 }

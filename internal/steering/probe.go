@@ -62,7 +62,7 @@ func (t Table) ProbeAddresses() []netip.Addr {
 // Withhold returns the Table of a node that serves what reaches it. Only probes are passed to other nodes.
 func (t Table) Withhold() Table {
 	t = t.Undistributed()
-	t.Searches, t.Withheld = nil, true
+	t.Searches, t.FlowSearches, t.UDP, t.Withheld = nil, nil, nil, true
 	return t
 }
 

@@ -3,6 +3,7 @@ package steering
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"heraldlb.io/herald/internal/network"
 )
@@ -19,6 +20,15 @@ type Search struct {
 	// Last gets the packet after that, if there is nobody to Copy. It has no rules, and resets connections that it does not know.
 	Last string `json:",omitempty"`
 }
+
+// FlowTimeouts say how long the kernel keeps the entry of a UDP flow after a packet.
+type FlowTimeouts struct {
+	Young  time.Duration // until the flow has gone on after a reply
+	Stream time.Duration // from then on
+}
+
+// Longest returns the longer one.
+func (f FlowTimeouts) Longest() time.Duration { return max(f.Young, f.Stream) }
 
 // HasEarlierRules reports whether a holder has the rules of build 9a0b47c.
 func (t Table) HasEarlierRules() bool {

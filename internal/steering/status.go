@@ -66,7 +66,7 @@ type Status struct {
 	// Flushed means that the kernel has lost the rules of kube-proxy, so that traffic for Services reaches no pod.
 	Flushed bool
 
-	// Connections is the number of TCP connections that would break with this node, if they are Counted.
+	// Connections is the number of TCP connections and UDP sessions that would break with this node, if they are Counted.
 	Connections int
 	Counted     bool
 	// Preflight has the findings for the addresses that would leave this node by choice.
@@ -74,6 +74,8 @@ type Status struct {
 	// Lingering are the addresses to which this node has connections although it serves no new ones. It has an address from
 	// the moment that the kernel stops serving it.
 	Lingering network.AddressFilter
+	// Flows are the addresses to which this node has lasting UDP flows.
+	Flows network.AddressFilter
 
 	// Exits are the pods for which the kernel has rules, see Egress.Pods. The container may still be writing those of a later Table.
 	Exits map[netip.Addr]Exit

@@ -23,6 +23,14 @@ type Table struct {
 	Addresses map[netip.Addr]string
 	// Searches say which nodes this one asks for connections that it does not know. An address that no other node holds has none.
 	Searches []Search
+	// UDP are those of the Addresses that have other UDP ports than that of DNS; sorted.
+	UDP []netip.Addr `json:",omitempty"`
+	// FlowSearches are like Searches, for the flows to these ports. They only Ask, and only nodes that the Searches ask too.
+	FlowSearches []Search `json:",omitempty"`
+	// FindsFlows means that all nodes that steer answer such searches.
+	FindsFlows bool `json:",omitempty"`
+	// Pinged are the addresses for which the speaker answers pings; sorted.
+	Pinged []netip.Addr `json:",omitempty"`
 	// NodeLost means that a node was lost a moment ago. Searches for its connections fail, and are not taken for a flood.
 	NodeLost bool `json:",omitempty"`
 	// Served are the addresses for which this node can get new connections.
@@ -35,8 +43,8 @@ type Table struct {
 	Unattended []string `json:",omitempty"`
 	// Silent are the Paths whose probes are lost. Searches skip their nodes. The container sets it.
 	Silent []Path `json:"-"`
-	// RewrittenAt is a node that has seen the network rewrite packets, or empty. If there is one, nodes distribute only what
-	// searches cannot find: UDP flows, and clients with session affinity.
+	// RewrittenAt is a node that has seen the network rewrite packets, or empty. If there is one, the entry node serves new
+	// TCP connections, unless they have session affinity.
 	RewrittenAt string `json:",omitempty"`
 	// NodeAddresses are those of the other nodes, sorted. Any program there can send packets that look rewritten.
 	NodeAddresses []netip.Addr `json:",omitempty"`
@@ -48,6 +56,12 @@ type Table struct {
 	Withheld bool `json:"-"`
 	Egress   Egress
 	Return   Return
+}
+
+// HasUDP reports whether an address is in UDP.
+func (t Table) HasUDP(addr netip.Addr) bool {
+	_, has := slices.BinarySearchFunc(t.UDP, addr, netip.Addr.Compare)
+	return has
 }
 
 // Pods are the pods behind an address. Both lists are sorted.
@@ -62,9 +76,9 @@ const EntryNode = ""
 // Set contains the nodes that serve the same addresses.
 type Set struct {
 	Nodes []Node
-	// TCP are the nodes that serve new TCP connections instead; nil if these are Nodes. They can change often, because connections
-	// stay on their node. UDP flows would move.
-	TCP []Node `json:",omitempty"`
+	// TCP and UDP are the nodes that serve new connections and flows instead; nil if these are Nodes. They can change often, because
+	// searches find the established ones. SCTP associations would move.
+	TCP, UDP []Node `json:",omitempty"`
 	// ByClient: one node serves all connections of a client, as session affinity requires.
 	ByClient bool
 }

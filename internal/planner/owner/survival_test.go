@@ -30,17 +30,17 @@ func TestAddressMovesByChoiceOnlyIfItsTrafficSurvives(t *testing.T) {
 		pods, flows, stays string
 	}{
 		"only TCP":                              {pods: scaledDown},
-		"UDP flows to the other pod":            {protocol: "UDP", pods: scaledDown, flows: "b", stays: flows},
+		"UDP flows to the other pod":            {protocol: "UDP", pods: scaledDown, flows: "b"},
 		"SCTP associations":                     {protocol: "SCTP", pods: scaledDown, flows: "b", stays: flows},
-		"flows only to the pod that is gone":    {protocol: "UDP", pods: scaledDown, flows: "a"},
-		"flows, and the only pod is evicted":    {protocol: "UDP", pods: evicted, flows: "a b"},
-		"flows to a pod that finishes":          {protocol: "UDP", pods: rolled, flows: "a", stays: flows},
-		"it finishes at once":                   {protocol: "UDP", pods: rolled + ", b@n2", flows: "a b"},
-		"its successor gets flows meanwhile":    {protocol: "UDP", pods: rolled + "| b@n2", flows: "a b", stays: flows},
+		"flows only to the pod that is gone":    {protocol: "SCTP", pods: scaledDown, flows: "a"},
+		"flows, and the only pod is evicted":    {protocol: "SCTP", pods: evicted, flows: "a b"},
+		"flows to a pod that finishes":          {protocol: "SCTP", pods: rolled, flows: "a", stays: flows},
+		"it finishes at once":                   {protocol: "SCTP", pods: rolled + ", b@n2", flows: "a b"},
+		"its successor gets flows meanwhile":    {protocol: "SCTP", pods: rolled + "| b@n2", flows: "a b", stays: flows},
 		"affinity to the one pod that is left":  {affinity: true, pods: scaledDown, stays: affinity},
 		"affinity, and the only pod is evicted": {affinity: true, pods: evicted},
 		"affinity, and it is updated":           {affinity: true, pods: rolled},
-		"the owner decides nothing":             {protocol: "UDP", affinity: true, allNodes: true, pods: scaledDown, flows: "b"},
+		"the owner decides nothing":             {protocol: "SCTP", affinity: true, allNodes: true, pods: scaledDown, flows: "b"},
 	} {
 		f := newFollowing(t)
 		spec := &f.services[0].Spec
@@ -68,7 +68,7 @@ func TestAddressMovesByChoiceOnlyIfItsTrafficSurvives(t *testing.T) {
 
 func TestFindingFromBeforeAChangeOfPodsAllowsNoMove(t *testing.T) {
 	f := newFollowing(t)
-	f.services[0].Spec.Ports, f.flows = []corev1.ServicePort{{Port: 53, Protocol: "UDP"}}, []string{"a"}
+	f.services[0].Spec.Ports, f.flows = []corev1.ServicePort{{Port: 81, Protocol: "SCTP"}}, []string{"a"}
 	f.pods("a@n1")
 	f.pods("a@n1!", "b@n2")
 	f.pass(time.Minute)
@@ -87,7 +87,7 @@ func TestAddressStaysForWhatHasJustBegunWithATerminatingPod(t *testing.T) {
 		v1beta1.StaysPacketsRewritten: func(f *following) { f.forwarded = true },
 	} {
 		f := newFollowing(t)
-		f.services[0].Spec.Ports = []corev1.ServicePort{{Port: 80}, {Port: 80, Protocol: "UDP"}}
+		f.services[0].Spec.Ports = []corev1.ServicePort{{Port: 80}, {Port: 80, Protocol: "SCTP"}}
 		f.pods("a@n1")
 		f.pass(time.Minute)
 		f.pods("a@n1!", "b@n2?")
@@ -165,7 +165,7 @@ func TestOwnerReportsAnAddressAsSoonAsItsEvictedPodHasASuccessor(t *testing.T) {
 		"it is removed as the new one is ready": {"a@n1!", "b@n2"},
 	} {
 		f := newFollowing(t)
-		f.services[0].Spec.Ports = []corev1.ServicePort{{Port: 80}, {Port: 80, Protocol: "UDP"}}
+		f.services[0].Spec.Ports = []corev1.ServicePort{{Port: 80}, {Port: 80, Protocol: "SCTP"}}
 		f.pods("a@n1")
 		f.pass(time.Minute)
 		f.pods(strings.Fields(c.before)...)

@@ -20,7 +20,7 @@ func (r *Planner) Resume(addrs []netip.Addr) {
 	for _, addr := range addrs {
 		r.pending[addr], r.unreported[addr] = struct{}{}, struct{}{}
 		r.yields[addr] = true
-		r.overdue[addr] = true // if it has UDP or affinity, clients have had time to begin sessions
+		r.overdue[addr] = true // if it has SCTP or affinity, clients have had time to begin sessions
 	}
 }
 
@@ -93,7 +93,7 @@ func (r *Planner) updateYields(addr netip.Addr) {
 	}
 }
 
-// updateOverdue limits the return of an address that has got UDP or affinity to the first test. A later return would end the
+// updateOverdue limits the return of an address that has got SCTP or affinity to the first test. A later return would end the
 // sessions that clients have begun since.
 func (r *Planner) updateOverdue(addr netip.Addr) {
 	switch {

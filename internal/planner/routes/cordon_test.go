@@ -191,12 +191,12 @@ func TestYieldEndsWithItsRoute(t *testing.T) {
 
 // sessionEdits give a Service sessions that steering does not keep.
 var sessionEdits = map[string]func(*corev1.ServiceSpec){
-	"UDP":              func(s *corev1.ServiceSpec) { s.Ports = append(s.Ports, corev1.ServicePort{Port: 53, Protocol: "UDP"}) },
+	"SCTP":             func(s *corev1.ServiceSpec) { s.Ports = append(s.Ports, corev1.ServicePort{Port: 81, Protocol: "SCTP"}) },
 	"session affinity": func(s *corev1.ServiceSpec) { s.SessionAffinity = "ClientIP" },
 }
 
 // Each session that began meanwhile would end with the cordon, or keep routers from the node for ever.
-func TestTrafficReturnsDuringACordonIfItGetsUDPOrAffinity(t *testing.T) {
+func TestTrafficReturnsDuringACordonIfItGetsSCTPOrAffinity(t *testing.T) {
 	for story, edit := range sessionEdits {
 		r := newRack(t)
 		r.isAvoided("n1")
@@ -238,6 +238,15 @@ func TestTrafficWithSessionsNeverReturnsLate(t *testing.T) {
 	}
 }
 
+func TestRoutersAvoidACordonedNodeForUDPWhenAllNodesAreUpgraded(t *testing.T) {
+	r := newRack(t)
+	r.shop.Spec.Ports, r.members[1].Health.Rules = []corev1.ServicePort{{Port: 81, Protocol: "UDP"}}, network.AnsweringRules
+	r.isAvoided("n1")
+	if r.members[1].Health.Rules = network.FlowRules; !r.isAvoided("n1") {
+		t.Error("n1 is not avoided")
+	}
+}
+
 func TestCordonChangesNoAggregate(t *testing.T) {
 	r := newRack(t)
 	r.advertise(t, "BGPAdvertisement all {}", "BGPAdvertisement wide {aggregationLength: 24}")
@@ -248,7 +257,10 @@ func TestCordonChangesNoAggregate(t *testing.T) {
 
 func TestCordonChangesNoRouteIfTrafficWouldSuffer(t *testing.T) {
 	for story, prepare := range map[string]func(*rack){
-		"UDP":                    func(r *rack) { r.shop.Spec.Ports = []corev1.ServicePort{{Port: 53, Protocol: "UDP"}} },
+		"SCTP": func(r *rack) { r.shop.Spec.Ports = []corev1.ServicePort{{Port: 81, Protocol: "SCTP"}} },
+		"UDP during an upgrade": func(r *rack) {
+			r.shop.Spec.Ports, r.members[1].Health.Rules = []corev1.ServicePort{{Port: 81, Protocol: "UDP"}}, network.AnsweringRules
+		},
 		"session affinity":       func(r *rack) { r.shop.Spec.SessionAffinity = "ClientIP" },
 		"n2 does not steer":      func(r *rack) { r.members[1].Health.Steers = false },
 		"n2 has no session":      func(r *rack) { r.members[1].Health.Unheard = true },

@@ -47,7 +47,7 @@ func (h *holders) setOwner(owner string, peers map[string]peer, now time.Time, s
 	}
 	h.owner = owner
 	for node, until := range h.cached {
-		if peers[node].rules != network.AnsweringRules || !now.Before(until) {
+		if !peers[node].rules.Answer() || !now.Before(until) {
 			delete(h.cached, node)
 		} else {
 			soon(until)
@@ -67,6 +67,7 @@ func (h *holders) update(receivers []string, peers map[string]peer, now time.Tim
 		if p, alive := peers[node]; !alive || p.reports && now.Sub(since) >= reportTime {
 			delete(h.former, node)
 		} else {
+			soon(since.Add(steering.Settling)) // see flowsAmong
 			soon(since.Add(reportTime))
 		}
 	}
@@ -75,9 +76,10 @@ func (h *holders) update(receivers []string, peers map[string]peer, now time.Tim
 // search finds the holders of the addresses of one table.
 type search struct {
 	*Planner
+	now       time.Time
 	silent    []string            // peers with rules and without a current report: they can have connections to any address
 	returned  []string            // peers that have returned within catchUpTime
-	lingering []string            // peers that have reported connections
+	lingering []string            // peers that have reported connections or UDP flows
 	routed    map[string][]string // see selected, by the indices of the advertisements
 }
 
@@ -86,7 +88,7 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 	f := s.newSearch(now, soon)
 	maps.DeleteFunc(s.holders, func(addr netip.Addr, _ *holders) bool { return len(s.cluster.Holders[addr]) == 0 })
 	t.Served = map[netip.Addr]bool{}
-	index := map[string]int{} // into t.Searches, by its nodes
+	connections, flows := searches{index: map[string]int{}}, searches{index: map[string]int{}}
 	for _, addr := range slices.SortedFunc(maps.Keys(t.Addresses), netip.Addr.Compare) {
 		if s.holders[addr] == nil {
 			s.holders[addr] = &holders{former: map[string]time.Time{}, cached: map[string]time.Time{}}
@@ -99,16 +101,32 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 		}
 		one := f.among(addr, h)
 		h.asked = askedIn(one)
-		if len(one.Ask)+len(one.Copy) == 0 && one.Last == "" {
-			continue
+		connections.add(addr, one)
+		if s.cluster.ProtocolsAt(addr).UDP {
+			t.UDP = append(t.UDP, addr)
+			flows.add(addr, f.flowsAmong(addr, h, one))
 		}
-		at, known := index[h.asked]
-		if !known {
-			at, index[h.asked] = len(t.Searches), len(t.Searches)
-			t.Searches = append(t.Searches, one)
-		}
-		t.Searches[at].Addresses = append(t.Searches[at].Addresses, addr)
 	}
+	t.Searches, t.FlowSearches = connections.all, flows.all
+}
+
+// searches groups addresses by the nodes that are asked for them.
+type searches struct {
+	all   []steering.Search
+	index map[string]int // into all, see askedIn
+}
+
+func (s *searches) add(addr netip.Addr, one steering.Search) {
+	if len(one.Ask)+len(one.Copy) == 0 && one.Last == "" {
+		return
+	}
+	nodes := askedIn(one)
+	at, known := s.index[nodes]
+	if !known {
+		at, s.index[nodes] = len(s.all), len(s.all)
+		s.all = append(s.all, one)
+	}
+	s.all[at].Addresses = append(s.all[at].Addresses, addr)
 }
 
 // askedIn returns a key that searches with the same nodes share.
@@ -117,7 +135,7 @@ func askedIn(s steering.Search) string {
 }
 
 func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
-	f := search{Planner: s, routed: map[string][]string{}}
+	f := search{Planner: s, now: now, routed: map[string][]string{}}
 	for name, p := range s.peers {
 		trusted := p.reports && now.Sub(p.returned) >= returnTime
 		if p.reports && now.Sub(p.returned) < catchUpTime {
@@ -126,9 +144,9 @@ func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
 			soon(p.returned.Add(catchUpTime))
 		}
 		// Build 9a0b47c reports its connections late.
-		if p.rules == network.PassingRules || p.rules == network.AnsweringRules && !trusted {
+		if p.rules == network.PassingRules || p.rules.Answer() && !trusted {
 			f.silent = append(f.silent, name)
-		} else if p.Lingering != (network.AddressFilter{}) {
+		} else if p.holds() != (network.AddressFilter{}) {
 			f.lingering = append(f.lingering, name)
 		}
 	}
@@ -145,7 +163,7 @@ func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
 		nodes = append(nodes, f.returned...)
 	}
 	for _, node := range f.lingering {
-		if lingering := f.peers[node].Lingering; lingering.MayHave(addr) {
+		if held := f.peers[node].holds(); held.MayHave(addr) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -153,7 +171,7 @@ func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
 	for _, node := range slices.Compact(nodes) {
 		switch p := f.peers[node]; {
 		case !f.isAsked(node, addr):
-		case p.rules == network.AnsweringRules:
+		case p.rules.Answer():
 			out.Ask = append(out.Ask, node)
 		case p.rules == network.PassingRules:
 			out.Copy = append(out.Copy, node)
@@ -190,7 +208,7 @@ func (f search) receivers(addr netip.Addr, set steering.Set) []string {
 	if owner := f.Owner(addr); owner != "" {
 		out = append(out, owner)
 	}
-	for _, n := range set.Nodes { // not only those for TCP: nodes with earlier versions use them all
+	for _, n := range set.Nodes { // not only those for TCP and UDP: SCTP and nodes with earlier versions use them all
 		out = append(out, n.Name)
 	}
 	slices.Sort(out)

@@ -211,7 +211,7 @@ func largeCluster(self string, size int, lingering []string) speaker {
 		eth0.IPv4 = netip.AddrFrom4([4]byte{192, 0, 2, byte(101 + i)})
 		m := alive(fmt.Sprint("n", i+1), eth0)
 		m.Addr = netip.AddrPortFrom(eth0.IPv4, 7947)
-		m.Health.Steers, m.Health.Rules = true, network.AnsweringRules
+		m.Health.Steers, m.Health.Rules = true, network.FlowRules
 		if slices.Contains(lingering, m.Node) {
 			m.Health.Lingering.Add(vipAddr)
 		}

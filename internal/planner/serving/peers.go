@@ -20,6 +20,8 @@ type peer struct {
 	returned time.Time
 	// rules are those in its kernel. They stay there while its speaker or container is away.
 	rules network.Rules
+	// flows is what it has last reported as Flows. A speaker that starts does not know them yet.
+	flows network.AddressFilter
 	// lostRules is when it reported that they are removed; zero if it never has.
 	lostRules time.Time
 	// unknownRules means that it steers with a build before 9a0b47c. Nothing is known of what it does with a packet.
@@ -36,6 +38,9 @@ type peer struct {
 	// mostInterfaces is how many interfaces it has had at the same time.
 	mostInterfaces int
 }
+
+// holds returns the addresses for which the peer reports connections or flows. ICMP errors about both take the search for TCP.
+func (p peer) holds() network.AddressFilter { return p.Lingering.Or(p.flows) }
 
 func (p peer) hasLostLink() bool {
 	isSilent := func(i network.Interface) bool { return i.Link == network.LinkSilent } // an island can have clients
@@ -79,6 +84,9 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 			p.returned = now
 		}
 		p.Health, p.reports, p.echoes = m.Health, present && m.Health.Steers, present && m.Health.Echoes
+		if p.flows = p.flows.Or(p.Flows); p.reports {
+			p.flows = p.Flows
+		}
 		isBack := present && (m.Health.Steers || m.Health.Rules == network.NoRules)
 		p.staysCutOff = p.staysCutOff && !isBack
 		p.cutOff, p.untested = p.staysCutOff, false
@@ -102,7 +110,7 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 	}
 	for _, m := range s.unattended { // they answer on the ring's network
 		p := updated(m, false)
-		p.untested = s.cluster.Nodes[m.Node].NotReady && p.rules != network.AnsweringRules
+		p.untested = s.cluster.Nodes[m.Node].NotReady && !p.rules.Answer()
 		s.peers[m.Node] = p
 	}
 	for name, m := range s.cluster.Members {

@@ -33,6 +33,7 @@ type Planner struct {
 	peers      map[string]peer         // the other nodes that may be alive
 	lastLinks  []steering.Link         // of the last Table
 	holders    map[netip.Addr]*holders // of each address
+	earlier    earlierRules
 	ports      sourcePorts
 }
 
@@ -64,6 +65,7 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 	}
 	s.settled = s.updateKernels(now, soon)
 	s.updatePeers(now, soon)
+	s.earlier.update(s.peers, now, soon)
 	if !s.cluster.Steady {
 		soon(s.cluster.Reunited.Add(cluster.PartingTime))
 	}
@@ -72,7 +74,7 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 	t = steering.Table{
 		Self: s.cluster.Self, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)), Links: s.lastLinks,
 		Sets: map[string]steering.Set{}, Addresses: make(map[netip.Addr]string, len(s.cluster.Holders)),
-		NodeLost: now.Before(s.cluster.Lost.At.Add(resetTime)),
+		NodeLost: now.Before(s.cluster.Lost.At.Add(resetTime)), FindsFlows: s.cluster.FindsFlows,
 	}
 	for addr := range s.cluster.Holders {
 		t.Addresses[addr] = steering.EntryNode
@@ -107,12 +109,15 @@ func (s *Planner) IsCurrent(t steering.Table, addrs map[netip.Addr]struct{}, now
 		if !sameSet || !slices.Equal(h.receivers, f.receivers(addr, set)) || h.asked != askedIn(f.among(addr, h)) {
 			return false
 		}
+		if t.HasUDP(addr) != s.cluster.ProtocolsAt(addr).UDP {
+			return false
+		}
 	}
 	return true
 }
 
 // restartTime is how long a member continues to serve its share of new connections after it stopped reporting that it steers. Mostly its speaker is
-// being restarted. Moving its share for a moment would move UDP flows, and clients with session affinity.
+// being restarted. Moving its share for a moment would move SCTP associations, and clients with session affinity.
 const restartTime = steering.Lasting / 2
 
 // kernel is the kernel of a member.

@@ -57,7 +57,7 @@ func threeNodes(t testing.TB) (p speaker, n1, n2, n3 network.Member) {
 	p.SetNodes(nodeFacts(readyNode("n1"), readyNode("n2"), readyNode("n3")))
 	eth0 := on("eth0", "192.0.2.0/24")
 	n1, n2, n3 = alive("n1", eth0), alive("n2", eth0), alive("n3", eth0)
-	n1.Health.Rules, n2.Health.Rules, n3.Health.Rules = network.AnsweringRules, network.AnsweringRules, network.AnsweringRules
+	n1.Health.Rules, n2.Health.Rules, n3.Health.Rules = network.FlowRules, network.FlowRules, network.FlowRules
 	p.SetMembers([]network.Member{n1, n2, n3})
 	p.State.Update(epoch.Add(-cluster.Gathering)) // they have been in the ring for a while
 	return p, n1, n2, n3
@@ -148,7 +148,7 @@ func TestServingNodes(t *testing.T) {
 	}
 }
 
-// Moving its share for a moment would move UDP flows, and change the rules of all nodes twice.
+// Moving its share for a moment would move clients with session affinity, and change the rules of all nodes twice.
 func TestRestartingSpeakerKeepsItsShareUntilItHasABGPSession(t *testing.T) {
 	p, n1, n2, n3 := threeNodes(t)
 	p.SetConfig(plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}", "BGPAdvertisement all {distribution: AllNodes}",
@@ -234,7 +234,7 @@ func TestNodeWhoseContainerIsRemovedServesNoShare(t *testing.T) {
 	}
 }
 
-// Otherwise UDP flows, and clients with session affinity, would reach other pods.
+// Otherwise SCTP associations, and clients with session affinity, would reach other pods.
 func TestSpeakerRestartMovesNoNewConnections(t *testing.T) {
 	p, n1, n2, n3 := threeNodes(t)
 	p.SetService(shop, anywhere(vip))

@@ -28,11 +28,19 @@ func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) (set steering.
 	if safest := s.safest(addr, pods, set.Nodes); !slices.Equal(safest, set.Nodes) {
 		set.TCP = safest
 	}
+	return s.alsoForUDP(set, pods.Protocols)
+}
+
+// alsoForUDP makes the nodes for TCP serve UDP too, if searches find the flows that have begun elsewhere.
+func (s *Planner) alsoForUDP(set steering.Set, has cluster.Protocols) steering.Set {
+	if s.cluster.FindsFlows && (has.UDP || has.DNS) {
+		set.UDP = set.TCP
+	}
 	return set
 }
 
-// awayFromCordon returns the set with which this node passes on new TCP connections from routers while it is cordoned. Routers still
-// use it for addresses with other traffic, and if they have no other route.
+// awayFromCordon returns the set with which this node passes on new connections and flows from routers while it is cordoned. Routers
+// still use it for addresses with other traffic, and if they have no other route.
 func (s *Planner) awayFromCordon(addr netip.Addr, settled map[string]bool) steering.Set {
 	self := s.cluster.Self
 	announces := func(node string) bool {
@@ -46,19 +54,23 @@ func (s *Planner) awayFromCordon(addr netip.Addr, settled map[string]bool) steer
 	for _, c := range s.best(addr, announces) {
 		all = append(all, steering.Node{Name: c.Node})
 	}
-	safest := s.safest(addr, s.cluster.PodsOf(addr), all)
+	pods := s.cluster.PodsOf(addr)
+	safest := s.safest(addr, pods, all)
 	isSelf := func(n steering.Node) bool { return n.Name == self }
-	if !slices.ContainsFunc(all, isSelf) || slices.ContainsFunc(safest, isSelf) {
+	if pods.Affinity || !slices.ContainsFunc(all, isSelf) || slices.ContainsFunc(safest, isSelf) {
 		return steering.Set{}
 	}
-	return steering.Set{Nodes: []steering.Node{{Name: self, Weight: 1}}, TCP: safest}
+	return s.alsoForUDP(steering.Set{Nodes: []steering.Node{{Name: self, Weight: 1}}, TCP: safest}, pods.Protocols)
 }
 
 // safest returns those of some nodes whose connections are least likely to end before their pod: the nodes with pods, and of
-// these the ones without a cordon. With session affinity it returns all, because each change would give clients another pod.
+// these the ones without a cordon.
 func (s *Planner) safest(addr netip.Addr, pods cluster.Pods, all []steering.Node) []steering.Node {
-	if s.cluster.ReachOf(addr) != cluster.ReachAll || pods.Affinity {
+	if s.cluster.ReachOf(addr) != cluster.ReachAll {
 		return all
+	}
+	if pods.Affinity {
+		return s.forAffinity(addr, pods, all)
 	}
 	endpoints := map[string]int{}
 	if s.cluster.FollowsPods(addr) {
@@ -75,6 +87,16 @@ func (s *Planner) safest(addr netip.Addr, pods cluster.Pods, all []steering.Node
 		return all
 	}
 	return weighted(nodes, func(string) int { return 1 }) // see steering.BucketsOf
+}
+
+// forAffinity is safest for clients with session affinity. Each change of the result gives some of them another pod, so neither
+// cordons nor the readiness or number of a node's pods count. Earlier rules use all nodes, and all entry nodes must agree.
+func (s *Planner) forAffinity(addr netip.Addr, pods cluster.Pods, all []steering.Node) []steering.Node {
+	if !s.cluster.FollowsPods(addr) || !s.cluster.FindsFlows {
+		return all
+	}
+	nodes, _ := prefer(all, func(node string) bool { return slices.Contains(pods.Used, node) || slices.Contains(pods.Unready, node) })
+	return nodes
 }
 
 // prefer returns the nodes that have a property, or all if none has it.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,9 +30,10 @@ func steeringNodes(t *testing.T, advertisement, cordoned string) speaker {
 	return p
 }
 
-func TestNodesWithPodsServeTCP(t *testing.T) {
+func TestNodesWithPodsServeTCPAndUDP(t *testing.T) {
 	const all = "[{n1 0} {n2 0} {n3 0}]"
 	sameNode := corev1.ServiceSpec{TrafficDistribution: new(corev1.ServiceTrafficDistributionPreferSameNode)}
+	affinity := corev1.ServiceSpec{SessionAffinity: "ClientIP"}
 	for _, c := range []struct {
 		story, pods, cordoned, setting string
 		spec                           corev1.ServiceSpec
@@ -45,17 +47,20 @@ func TestNodesWithPodsServeTCP(t *testing.T) {
 		{story: "it has the only pod", pods: "a@n1", cordoned: "n1", want: "[{n1 1}]"},
 		{story: "it serves only its own pod", pods: "a@n1 b@n2", cordoned: "n1", spec: sameNode, want: "[{n1 1} {n2 1}]"},
 		{story: "pods do not matter", pods: "a@n1", setting: "followPods: false", want: all},
-		{story: "clients are bound to pods", pods: "a@n1 b@n2", spec: corev1.ServiceSpec{SessionAffinity: "ClientIP"}, want: all},
+		{story: "clients are bound to pods", pods: "a@n1 b@n2", spec: affinity, want: "[{n1 0} {n2 0}]"},
+		{story: "neither a cordon nor readiness unbinds them", pods: "a@n1 b@n1 c@n2?", cordoned: "n1", spec: affinity, want: "[{n1 0} {n2 0}]"},
+		{story: "they are bound, and pods do not matter", pods: "a@n1", setting: "followPods: false", spec: affinity, want: all},
 	} {
 		for _, kind := range []string{"L2Advertisement", "BGPAdvertisement"} {
 			p := steeringNodes(t, kind+" all {distribution: AllNodes, "+c.setting+"}", c.cordoned)
 			svc := plannertest.Service("shop", "Cluster", vip)
+			svc.Spec.Ports = []corev1.ServicePort{{Port: 443}, {Port: 443, Protocol: "UDP"}}
 			svc.Spec.TrafficDistribution, svc.Spec.SessionAffinity = c.spec.TrafficDistribution, c.spec.SessionAffinity
 			p.SetService(shop, clustertest.WithPods(svc, strings.Fields(c.pods)...))
 			table, _ := p.Update(epoch)
 			set := table.Sets[table.Addresses[vipAddr]]
-			if fmt.Sprint(set.ForTCP()) != c.want || fmt.Sprint(set.Nodes) != all {
-				t.Errorf("%s, %s: %v serve TCP, want %s; %v serve UDP, want all", c.story, kind, set.ForTCP(), c.want, set.Nodes)
+			if fmt.Sprint(set.ForTCP()) != c.want || !slices.Equal(set.UDP, set.TCP) || fmt.Sprint(set.Nodes) != all {
+				t.Errorf("%s, %s: the set is %+v, want %s for TCP and UDP, and all nodes for SCTP", c.story, kind, set, c.want)
 			}
 		}
 	}
@@ -65,7 +70,7 @@ func TestCordonedNextHopPassesOnNewConnections(t *testing.T) {
 	for _, c := range []struct {
 		story, pods, cordoned string
 		policy                corev1.ServiceExternalTrafficPolicy
-		want                  string // the nodes for UDP and for TCP
+		want                  string // the nodes for SCTP and for TCP
 	}{
 		{"the pod is elsewhere", "a@n3", "n1", "Cluster", "[{n1 1}] [{n3 1}]"},
 		{"the pod is here", "a@n1", "n1", "Cluster", "[] []"},

@@ -44,6 +44,8 @@ type response struct {
 	// stopped serving since then.
 	Lingering network.AddressFilter `json:"lingering,omitzero"`
 	Unread    bool                  `json:"unread,omitempty"`
+	// Flows is the result of Kernel.Flows.
+	Flows network.AddressFilter `json:"flows,omitzero"`
 	// Preflight has those of the Leaving addresses that were tested.
 	Preflight steering.Preflight `json:"preflight,omitempty"`
 	// Flushed reports whether the rules of kube-proxy are gone.
@@ -62,8 +64,8 @@ type Kernel interface {
 	Probe(steering.Table) (steering.Outcome, error)
 	// ProbePaths probes some of the Table's paths, and returns those that do not work. It runs at the same time as other methods.
 	ProbePaths(steering.Table, []steering.Path) (lost []steering.Path, err error)
-	// Preflight tests the traffic to some addresses. It can leave out those without findings, and sets no revisions. It runs at the
-	// same time as other methods.
+	// Preflight tests the traffic to some addresses. It can leave out those without findings, and sets no revisions. The UDP flows
+	// that it finds count as lasting. It runs at the same time as other methods.
 	Preflight(steering.Table, steering.Leaving) (steering.Preflight, error)
 	// ResetOrphans resets the kept connections whose pods are gone, and reports whether others may follow without a new Table.
 	// It takes seconds, and runs at the same time as other methods.
@@ -78,10 +80,13 @@ type Kernel interface {
 	Packets() (steering.Packets, error)
 	// PortUse returns how connections of pods to the outside use source ports. It may take long, and runs at the same time as other methods.
 	PortUse(steering.Table) (steering.PortUse, error)
-	// Count returns the number of TCP connections that this node serves. With Table.EndsKept, only what ResetAll ends counts.
-	Count(steering.Table) (int, error)
+	// Count returns the number of TCP connections and UDP sessions that this node serves. With Table.EndsKept, only what ResetAll
+	// resets counts.
+	Count(t steering.Table, flows network.AddressFilter) (int, error)
 	// Lingering returns the addresses to which this node has connections although it serves no new ones. Like PortUse, it may take long.
 	Lingering(steering.Table) (network.AddressFilter, error)
+	// Flows returns the addresses to which this node has lasting UDP flows. It is fast.
+	Flows() (network.AddressFilter, error)
 	// Flushed reports whether the kernel has lost the rules that forward Services' traffic to pods.
 	Flushed() bool
 	// Unanswered removes the connections from the kernel's table that already had no answer at the last call.

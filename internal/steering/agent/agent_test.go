@@ -36,13 +36,20 @@ type kernel struct {
 	outcome    steering.Outcome // of each round of probes
 	lost       []steering.Path
 	findings   steering.Preflight
-	untestable error         // of Preflight
+	untestable error // of Preflight
+	flows      network.AddressFilter
+	unreadable error         // of Flows
 	podEnds    bool          // a pod with kept connections is ending
 	orphans    int           // the calls of ResetOrphans
 	forgot     bool          // connections without an answer
 	wasReset   bool          // before a shutdown
 	slowness   time.Duration // of Apply
 	reading    chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
+}
+
+func (k *kernel) Flows() (out network.AddressFilter, err error) {
+	k.change(func() { out, err = k.flows, k.unreadable })
+	return out, err
 }
 
 func (k *kernel) Flushed() bool {
@@ -106,7 +113,7 @@ func (k *kernel) Packets() (steering.Packets, error) {
 	return steering.Packets{Steered: map[string]uint64{"n2": 7}}, nil
 }
 
-func (k *kernel) Count(steering.Table) (int, error) { return 5, nil }
+func (k *kernel) Count(steering.Table, network.AddressFilter) (int, error) { return 5, nil }
 
 // Lingering has connections to all addresses until they end.
 func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {
@@ -471,6 +478,16 @@ func TestLingeringConnectionsAreReportedUntilTheyEnd(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestFlowsAreReportedAlsoWhileAFirewallReloads(t *testing.T) {
+	k := &kernel{flows: network.AddressFilter{1}}
+	s := newServer(k, log.NewNopLogger())
+	want := s.handle(request{Table: &steering.Table{}}, nil).Flows
+	k.flows, k.unreadable = network.AddressFilter{}, errors.New("no such table")
+	if got := s.handle(request{Early: true}, nil); want != (network.AddressFilter{1}) || got.Flows != want || got.Fault.Exists() {
+		t.Errorf("the flows were %v, and then the answer is %+v", want, got)
+	}
 }
 
 // largeKernel has rules for 100 nodes.

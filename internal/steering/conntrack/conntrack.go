@@ -28,11 +28,13 @@ const (
 	unacknowledged = 0x10
 )
 
-// Count returns the number of TCP connections that this node serves at the addresses. Those that it only forwards are not in the
-// kernel's table.
-func Count(t steering.Table) (n int, err error) {
+// Count returns the number of TCP connections and UDP sessions that this node serves at the addresses. Those that it only forwards
+// are not in the kernel's table. A UDP flow counts while it is in use, and only if its address has lasting ones.
+func Count(t steering.Table, lasting network.AddressFilter) (n int, err error) {
+	timeouts := FlowTimeouts()
 	err = entries(false, func(e entry, _ []byte) {
-		if e.isTCPTo(t) && e.isAwaited() {
+		isSession := e.isFlowTo(t) && lasting.MayHave(e.to.Addr()) && e.idleFor(timeouts) < idleTime
+		if isSession || e.isTCPTo(t) && e.isAwaited() {
 			n++
 		}
 	})
@@ -60,16 +62,12 @@ func Kept(t steering.Table, selects func(pod netip.Addr, among steering.Pods) bo
 	return out, err
 }
 
-// Traffic passes on the TCP connections to some addresses, and their flows of other protocols. A single datagram counts as a flow:
-// nothing shows whether it has begun a session.
-func Traffic(to steering.Leaving, connection func(client, service netip.AddrPort), flow func(service, pod netip.Addr)) error {
+// Traffic passes on the TCP connections to some addresses, and their flows of other protocols that may be sessions.
+func Traffic(to steering.Leaving, each func(protocol uint8, client, service netip.AddrPort, pod netip.Addr)) error {
 	return entries(false, func(e entry, _ []byte) {
-		switch _, isWanted := to[e.to.Addr()]; {
-		case !isWanted:
-		case e.protocol == unix.IPPROTO_TCP && e.isAwaited():
-			connection(e.from, e.to)
-		case e.protocol != unix.IPPROTO_TCP && e.server.Addr() != e.to.Addr():
-			flow(e.to.Addr(), e.server.Addr())
+		_, isWanted := to[e.to.Addr()]
+		if isTCP := e.protocol == unix.IPPROTO_TCP; isWanted && (isTCP && e.isAwaited() || !isTCP && e.mayBeSession()) {
+			each(e.protocol, e.from, e.to, e.server.Addr())
 		}
 	})
 }

@@ -17,6 +17,7 @@ const (
 	subsystem     = 1 << 8 // NFNL_SUBSYS_CTNETLINK
 	ctaStatusMask = 26
 	seenReply     = 1 << 1 // IPS_SEEN_REPLY
+	assured       = 1 << 2 // IPS_ASSURED
 )
 
 type flow struct{ from, to netip.AddrPort }
@@ -53,6 +54,8 @@ type entry struct {
 	server          netip.AddrPort // that answers. Another one than flow.to if the kernel translates the destination
 	protocol, state uint8          // state is that of a TCP connection
 	answered        bool           // the server has sent a packet
+	assured         bool           // packets have followed that
+	expires         time.Duration  // unless a further packet comes
 	serverFlags     uint8          // of a TCP connection
 }
 

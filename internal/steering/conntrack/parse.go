@@ -3,6 +3,7 @@ package conntrack
 import (
 	"encoding/binary"
 	"net/netip"
+	"time"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -66,7 +67,9 @@ func (e *entry) set(at int, value []byte) bool {
 	case replyPorts<<8 | nl.CTA_PROTO_SRC_PORT:
 		setPort(&e.server, value)
 	case nl.CTA_STATUS:
-		e.answered = number(value)&seenReply != 0
+		e.answered, e.assured = number(value)&seenReply != 0, number(value)&assured != 0
+	case nl.CTA_TIMEOUT:
+		e.expires = time.Duration(number(value)) * time.Second
 	case tcp<<8 | nl.CTA_PROTOINFO_TCP_FLAGS_REPLY:
 		e.serverFlags = uint8(number(value) >> 8) // a mask follows
 	case tcp<<8 | nl.CTA_PROTOINFO_TCP_STATE:

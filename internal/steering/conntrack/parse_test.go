@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -27,9 +28,12 @@ func message(e entry, unknown []byte) []byte {
 				leaf(nl.CTA_PROTO_SRC_PORT, nl.BEUint16Attr(from.Port())...),
 				leaf(nl.CTA_PROTO_DST_PORT, nl.BEUint16Attr(to.Port())...)))
 	}
-	status := ^uint32(seenReply)
+	status := ^uint32(seenReply | assured)
 	if e.answered {
-		status = seenReply
+		status |= seenReply
+	}
+	if e.assured {
+		status |= assured
 	}
 	return slices.Concat(
 		make([]byte, nl.SizeofNfgenmsg),
@@ -37,6 +41,7 @@ func message(e entry, unknown []byte) []byte {
 		tuple(nl.CTA_TUPLE_REPLY, e.server, e.source),
 		leaf(nl.CTA_LABELS, unknown...),
 		leaf(nl.CTA_STATUS, nl.BEUint32Attr(status)...),
+		leaf(nl.CTA_TIMEOUT, nl.BEUint32Attr(uint32(e.expires.Seconds()))...),
 		nested(nl.CTA_PROTOINFO, nested(nl.CTA_PROTOINFO_TCP,
 			leaf(nl.CTA_PROTOINFO_TCP_STATE, e.state),
 			leaf(nl.CTA_PROTOINFO_TCP_FLAGS_REPLY, e.serverFlags, 0))))
@@ -61,6 +66,7 @@ func FuzzParse(f *testing.F) {
 		}
 		want := entryFrom(netip.AddrPortFrom(client, port))
 		want.state, want.serverFlags, want.answered = state, ^state, answered
+		want.assured, want.expires = v4, time.Duration(port)*time.Second
 		msg := message(want, noise[:min(len(noise), 1000)])
 		if got, ok := parse(msg); !ok || got != want {
 			t.Errorf("got %+v, %t; want %+v", got, ok, want)

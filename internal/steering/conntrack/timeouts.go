@@ -1,11 +1,14 @@
 package conntrack
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"heraldlb.io/herald/internal/steering"
 )
 
 // timeoutNames are those of the sysctls for TCP connections that have had an answer.
@@ -17,16 +20,28 @@ var timeoutNames = []string{
 // if one of them is unknown, as before the kernel has loaded connection tracking.
 func Timeouts() (out []time.Duration) {
 	for _, name := range timeoutNames {
-		text, err := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_" + name)
+		timeout, err := readTimeout("tcp_timeout_" + name)
 		if err != nil {
 			return nil
 		}
-		seconds, err := strconv.Atoi(strings.TrimSpace(string(text)))
-		if err != nil {
-			return nil
-		}
-		out = append(out, time.Duration(seconds)*time.Second)
+		out = append(out, timeout)
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
+}
+
+// FlowTimeouts returns the timeouts of UDP. The kernel's defaults replace those that are unknown.
+func FlowTimeouts() steering.FlowTimeouts {
+	young, _ := readTimeout("udp_timeout")
+	stream, _ := readTimeout("udp_timeout_stream")
+	return steering.FlowTimeouts{Young: cmp.Or(young, 30*time.Second), Stream: cmp.Or(stream, 2*time.Minute)}
+}
+
+func readTimeout(name string) (time.Duration, error) {
+	text, err := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_" + name)
+	if err != nil {
+		return 0, err
+	}
+	seconds, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	return time.Duration(seconds) * time.Second, err
 }

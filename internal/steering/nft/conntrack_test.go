@@ -17,9 +17,9 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/probe"
 	"heraldlb.io/herald/e2etest/wait"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
-	"heraldlb.io/herald/internal/steering/preflight"
 )
 
 func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
@@ -40,7 +40,7 @@ func TestConnectionsAreCountedAndUnansweredOnesAreRemoved(t *testing.T) {
 	c.in("n1", func() error {
 		var unanswered conntrack.Unanswered
 		for _, want := range []int{1, 1, 0} {
-			open, err := conntrack.Count(table)
+			open, err := conntrack.Count(table, network.AddressFilter{})
 			if err != nil {
 				return err
 			}
@@ -156,7 +156,7 @@ func TestConnectionThatTheServerHasClosedCountsUntilTheClientKnows(t *testing.T)
 	_, server := c.bothEnds()
 	counts := func() (does bool) {
 		c.in("n1", func() error {
-			open, err := conntrack.Count(c.table("n1"))
+			open, err := conntrack.Count(c.table("n1"), network.AddressFilter{})
 			does = open > 0
 			return err
 		})
@@ -185,7 +185,7 @@ func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.in("n1", func() error {
-			open, err := conntrack.Count(c.table("n1"))
+			open, err := conntrack.Count(c.table("n1"), network.AddressFilter{})
 			if open != step.want {
 				t.Errorf("%s has closed its direction, and %d connections are open, want %d", step.closes.LocalAddr(), open, step.want)
 			}
@@ -199,41 +199,5 @@ func TestConnectionCountsUntilBothDirectionsAreClosed(t *testing.T) {
 			t.Errorf("the closed connection lingers: %t, and the kernel has %v", lingering.MayHave(vips[0]), all)
 		}
 		return errors.Join(err, failed)
-	})
-}
-
-func TestUDPStaysOnItsNodeAndCountsOnceItLasts(t *testing.T) {
-	c := newCluster(t)
-	c.owned("n1")
-	c.set = steering.Set{Nodes: []steering.Node{{Name: "n2"}}, TCP: []steering.Node{{Name: "n3", Weight: 1}}}
-	c.setName = c.set.Name()
-	c.in("n1", func() error { return c.drivers["n1"].Apply(c.table("n1")) })
-	if got := spread(c.connect(4)); got["n3"] != 4 {
-		t.Errorf("TCP connections are served by %v, want n3", got)
-	}
-	pod := c.hosts.Host("n2").IPv4
-	c.nft("n2", fmt.Sprintf("add rule ip pods prerouting ip daddr %s udp dport 81 dnat to %s:8081", vips[0], pod))
-	var server net.PacketConn
-	c.in("n2", func() (err error) {
-		server, err = net.ListenPacket("udp4", ":8081")
-		return err
-	})
-	defer server.Close()
-	client, err := c.hosts.Dialer(lab.Client)(t.Context(), "udp", netip.AddrPortFrom(vips[0], 81).String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	server.SetDeadline(time.Now().Add(3 * time.Second))
-	client.Write([]byte("?"))
-	if _, _, err := server.ReadFrom(make([]byte, 1)); err != nil {
-		t.Fatal(err)
-	}
-	c.in("n2", func() error {
-		found, err := preflight.Test(c.table("n2"), steering.Leaving{vips[0]: 0})
-		if !slices.Equal(found[vips[0]].Flows, []netip.Addr{pod}) {
-			t.Errorf("after one datagram without an answer, the findings are %v", found)
-		}
-		return err
 	})
 }

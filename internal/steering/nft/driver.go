@@ -51,6 +51,7 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 	if d.kernel, err = withSettings(d.kernel, t); err != nil {
 		return err
 	}
+	missedFlows := d.hasMissedFlows(t)
 	tables := rules.Steering(d.name(), t, d.kernel, time.Now().Add(d.Lasting))
 	if err := d.applier.Apply(tables...); err != nil {
 		requirements := rules.SteeringRequirements(d.kernel)
@@ -62,7 +63,10 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 	before := d.applied
 	d.applied, d.tables = t, tables
 	d.priorities.Store(new(rules.Priorities(d.name(), t, d.kernel)))
-	return conntrack.TranslateAgain(before, t)
+	if missedFlows {
+		err = d.catchUpOnFlows(t)
+	}
+	return errors.Join(err, conntrack.TranslateAgain(before, t))
 }
 
 // Inherits reports whether the kernel steers with the tables of an earlier process.

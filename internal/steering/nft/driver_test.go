@@ -54,6 +54,7 @@ type cluster struct {
 	lan     map[string]string // the interface on the LAN, if that is not eth0
 	egress  map[string]steering.Egress
 	others  []string // nodes that are dead
+	hasUDP  bool     // all nodes ask each other for flows
 	// search changes how a node searches. By default, it asks all other nodes.
 	search func(node string, s *steering.Search)
 
@@ -215,6 +216,9 @@ func (c *cluster) table(n string) steering.Table {
 		c.search(n, &search)
 	}
 	t.Searches = []steering.Search{search}
+	if c.hasUDP {
+		t.UDP, t.FlowSearches, t.FindsFlows = vips, t.Searches, true
+	}
 	if c.setName != steering.EntryNode {
 		t.Sets[c.setName] = c.set
 	}

@@ -10,6 +10,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/netfilter"
 	"heraldlb.io/herald/internal/netmon"
+	"heraldlb.io/herald/internal/ruleset"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
 	"heraldlb.io/herald/internal/steering/rules"
@@ -34,6 +35,7 @@ func tryExpressions(k rules.Kernel) (rules.Kernel, error) {
 	}
 	k.NoRandom = netfilter.Try(rules.TryRandom()) != nil
 	k.NoForward = k.NoForward || netfilter.Try(rules.TryForward()) != nil
+	k.NoFIB = slices.ContainsFunc(rules.TryFIB(), func(t ruleset.Table) bool { return netfilter.Try(t) != nil })
 	return k, nil
 }
 
@@ -64,8 +66,9 @@ func unmet(r rules.Requirement) string {
 // withSettings adds to k what can change: the timeouts of connections, the interfaces of the links and of the default routes, and
 // their filters.
 func withSettings(k rules.Kernel, t steering.Table) (rules.Kernel, error) {
-	k.Timeouts, k.Interfaces, k.Uplinks = conntrack.Timeouts(), map[string]int{}, netmon.AllUplinks()
-	names := slices.Clone(k.Uplinks)
+	k.Timeouts, k.FlowTimeouts = conntrack.Timeouts(), conntrack.FlowTimeouts()
+	k.Interfaces, k.Uplinks = map[string]int{}, netmon.AllUplinks()
+	names := slices.Concat(k.Uplinks, t.Return.Interfaces)
 	for _, l := range t.Links {
 		names = append(names, l.Interface)
 	}

@@ -1,5 +1,5 @@
 // Package preflight tests the traffic of an address before it leaves this node by choice: which pods have flows, and whether other
-// nodes could pass on the TCP connections. It must never affect a connection. It needs CAP_NET_ADMIN and CAP_NET_RAW.
+// nodes could pass on the TCP connections and UDP flows. It must never affect a connection. It needs CAP_NET_ADMIN and CAP_NET_RAW.
 //
 // A host of virtual machines changes the source port of a packet between nodes only if it has translated this very connection. So
 // a test packet has the addresses and ports of a real one. It takes the way of a search, and the rules drop it when it is back:
@@ -14,6 +14,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
 )
@@ -27,7 +29,7 @@ var errAlone = errors.New("no other node can return test packets: check with her
 // Test returns the findings for those addresses that have any, without revisions. After an error, they are incomplete.
 func Test(t steering.Table, leaving steering.Leaving) (steering.Preflight, error) {
 	s := survey{table: t, findings: steering.Preflight{}, groups: map[bool][]connection{}}
-	err := conntrack.Traffic(leaving, s.addConnection, s.addFlow)
+	err := conntrack.Traffic(leaving, s.add)
 	for v4 := range s.groups {
 		s.testGroup(v4)
 	}
@@ -42,6 +44,16 @@ type survey struct {
 	err      error                 // no further connection is added after one
 }
 
+func (s *survey) add(protocol uint8, client, service netip.AddrPort, pod netip.Addr) {
+	if protocol != unix.IPPROTO_TCP {
+		s.addFlow(service.Addr(), pod)
+	}
+	// A neighbor with earlier rules would pass a test datagram to a pod.
+	if isUDP := protocol == unix.IPPROTO_UDP; protocol == unix.IPPROTO_TCP || isUDP && s.table.FindsFlows {
+		s.addConnection(connection{client, service, isUDP})
+	}
+}
+
 func (s *survey) addFlow(service, pod netip.Addr) {
 	f := s.findings[service]
 	if at, isKnown := slices.BinarySearchFunc(f.Flows, pod, netip.Addr.Compare); !isKnown {
@@ -50,12 +62,12 @@ func (s *survey) addFlow(service, pod netip.Addr) {
 	}
 }
 
-func (s *survey) addConnection(client, service netip.AddrPort) {
-	if s.err != nil || s.findings[service.Addr()].Stays != "" {
+func (s *survey) addConnection(c connection) {
+	if s.err != nil || s.findings[c.service.Addr()].Stays != "" {
 		return
 	}
-	v4 := service.Addr().Is4()
-	if s.groups[v4] = append(s.groups[v4], connection{client, service}); len(s.groups[v4]) == groupSize {
+	v4 := c.service.Addr().Is4()
+	if s.groups[v4] = append(s.groups[v4], c); len(s.groups[v4]) == groupSize {
 		s.testGroup(v4)
 	}
 }

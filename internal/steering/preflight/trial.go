@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/sockets"
 	"heraldlb.io/herald/internal/steering"
-	"heraldlb.io/herald/internal/steering/rules"
 )
 
 const (
@@ -22,8 +20,11 @@ const (
 	answerTime = 100 * time.Millisecond
 )
 
-// connection is a TCP connection as its client sees it.
-type connection struct{ client, service netip.AddrPort }
+// connection is a TCP connection or a UDP flow, as its client sees it.
+type connection struct {
+	client, service netip.AddrPort
+	isUDP           bool
+}
 
 // Where a test packet claims to come from.
 func (c connection) itself() netip.AddrPort  { return c.client }
@@ -77,11 +78,7 @@ func testSubnet(s steering.Subnet, neighbors []steering.Peer, connections []conn
 func (tr *trial) round(from func(connection) netip.AddrPort) error {
 	sent := 0
 	for seq, q := range tr.waiting {
-		s := sockets.Segment{
-			From: from(q.connection), To: q.service,
-			Seq: seq, Ack: rules.PreflightAck, Flags: sockets.ACK, TTL: rules.ProbeTTL,
-		}
-		tr.send(s, q.neighbor.MAC)
+		tr.send(q.testPacket(from(q.connection), seq), q.neighbor.MAC)
 		if sent++; sent%batchSize == 0 {
 			if err := tr.listen(); err != nil {
 				return err
@@ -99,11 +96,11 @@ func (tr *trial) round(from func(connection) netip.AddrPort) error {
 // listen waits for a tick, and compares the packets that have come back with those that were sent.
 func (tr *trial) listen() error {
 	time.Sleep(tick)
-	return tr.receive(2*batchSize, func(back sockets.Segment) {
-		if q, isOurs := tr.waiting[back.Seq]; isOurs && back.From != q.itself() && back.From != q.control() {
+	return tr.receive(2*batchSize, func(from netip.AddrPort, seq uint32) {
+		if q, isOurs := tr.waiting[seq]; isOurs && from != q.itself() && from != q.control() {
 			tr.fail(q.service.Addr())
 		}
-		delete(tr.waiting, back.Seq)
+		delete(tr.waiting, seq)
 	})
 }
 

@@ -50,13 +50,14 @@ func BeforeShutdown(t steering.Table) (done steering.Resets, err error) {
 	return end(passing)
 }
 
-// All resets all kept connections.
+// All resets all kept connections, and leaves the UDP flows to other nodes.
 func All(t steering.Table) (done steering.Resets, err error) {
 	all, err := kept(t, anyPod)
 	if err != nil {
 		return done, err
 	}
-	return end(all)
+	done, err = end(all)
+	return done, errors.Join(err, conntrack.ForgetFlows(t))
 }
 
 // Left returns how many connections All would reset.

@@ -17,6 +17,7 @@ import (
 	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/wait"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
 )
@@ -217,7 +218,7 @@ func TestConnectionsEndOnlyWhenTheirPodIsGone(t *testing.T) {
 		table := s.table(steering.Pods{Listed: step.listed})
 		s.in(node, func() error {
 			done, again, err := Orphans(table)
-			left, notCounted := conntrack.Count(table)
+			left, notCounted := conntrack.Count(table, network.AddressFilter{})
 			if left != step.left || done.Sent != len(conns)-left || again != step.again {
 				t.Errorf("%s: %d connections are left, the resets are %+v, and more may follow: %t", step.story, left, done, again)
 			}

@@ -76,8 +76,10 @@ func (w *wire) send(s sockets.Segment) {
 
 // receive passes on the segments that wait, up to a limit. Those on the loopback interface are on their way to another node.
 func (w *wire) receive(limit int, each func(s sockets.Segment, leaves bool)) error {
-	return sockets.ReceiveSegments(w.in, limit, func(s sockets.Segment, link *unix.SockaddrLinklayer) {
-		each(s, link.Pkttype == unix.PACKET_OUTGOING || link.Hatype == unix.ARPHRD_LOOPBACK)
+	return sockets.ReceiveHeaders(w.in, limit, func(headers []byte, link *unix.SockaddrLinklayer) {
+		if s, isTCP := sockets.ParseSegment(headers); isTCP {
+			each(s, link.Pkttype == unix.PACKET_OUTGOING || link.Hatype == unix.ARPHRD_LOOPBACK)
+		}
 	})
 }
 

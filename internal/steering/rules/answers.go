@@ -57,7 +57,7 @@ func (s steer) ranges(l steering.Link) (out []Element) {
 	priorities := map[string]Value{s.Self: Class(0)}
 	for _, p := range s.paths {
 		if _, known := priorities[p.Node]; !known || p.link.Interface == l.Interface {
-			priorities[p.Node] = p.priority
+			priorities[p.Node] = p.priority()
 		}
 	}
 	for r, holder := range s.Egress.Holders {
@@ -72,7 +72,7 @@ func (s steer) ranges(l steering.Link) (out []Element) {
 }
 
 // The bits of IPFragment (RFC 791, section 3.1).
-const moreFragments, fragmentOffset = 0x2000, 0x1fff
+const dontFragment, moreFragments, fragmentOffset = 0x4000, 0x2000, 0x1fff
 
 func fragmentBits(mask uint16) Masked { return Masked{Field: IPFragment, Mask: Uint16(mask)} }
 

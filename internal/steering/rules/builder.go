@@ -127,12 +127,13 @@ type version struct {
 	family                   Family
 	protocol, icmp           Value
 	source, destination, ttl *Field
+	originalDestination      *Field
 	loopback                 netip.Addr
 }
 
 var (
-	four = version{"4", IPv4, ProtocolIPv4, ICMP, IPSource, IPDestination, IPTTL, netip.AddrFrom4([4]byte{127, 0, 0, 1})}
-	six  = version{"6", IPv6, ProtocolIPv6, ICMPv6, IP6Source, IP6Destination, IP6HopLimit, netip.IPv6Loopback()}
+	four = version{"4", IPv4, ProtocolIPv4, ICMP, IPSource, IPDestination, IPTTL, IPOriginalDestination, netip.AddrFrom4([4]byte{127, 0, 0, 1})}
+	six  = version{"6", IPv6, ProtocolIPv6, ICMPv6, IP6Source, IP6Destination, IP6HopLimit, IP6OriginalDestination, netip.IPv6Loopback()}
 
 	versions = []version{four, six}
 )

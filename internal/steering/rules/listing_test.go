@@ -29,12 +29,13 @@ const listingVersion = "v1.0.6 "
 func TestMain(m *testing.M) { nettest.Main(m, func() { parts.InstallForTests(parts.NFT) }) }
 
 var (
-	vip4, vip6 = netip.MustParseAddr("192.0.2.100"), netip.MustParseAddr("2001:db8:1::100")
-	pod4, pod6 = netip.MustParseAddr("10.244.1.2"), netip.MustParseAddr("fd00:10:244:1::2")
-	deadline   = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	kernel     = Kernel{Interfaces: map[string]int{"eth0": 10, "eth1": 11}, Uplinks: []string{"eth0"}, Timeouts: timeouts}
-	timeouts   = []time.Duration{10 * time.Second, 2 * time.Minute, 24 * time.Hour}
-	ways       = []Way{
+	vip4, vip6   = netip.MustParseAddr("192.0.2.100"), netip.MustParseAddr("2001:db8:1::100")
+	pod4, pod6   = netip.MustParseAddr("10.244.1.2"), netip.MustParseAddr("fd00:10:244:1::2")
+	deadline     = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	kernel       = Kernel{Interfaces: map[string]int{"eth0": 10, "eth1": 11}, Uplinks: []string{"eth0"}, Timeouts: timeouts, FlowTimeouts: flowTimeouts}
+	flowTimeouts = steering.FlowTimeouts{Young: 30 * time.Second, Stream: 2 * time.Minute}
+	timeouts     = []time.Duration{10 * time.Second, 2 * time.Minute, 24 * time.Hour}
+	ways         = []Way{
 		{ruleset.Interface{Name: "eth0", Index: 10}, macOf(0, 1), 9000, []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}},
 		{ruleset.Interface{Name: "eth1", Index: 11}, macOf(1, 1), 1500, []netip.Prefix{netip.MustParsePrefix("2001:db8:2::11/64")}},
 	}
@@ -56,8 +57,17 @@ func threeNodes() steering.Table {
 	}
 }
 
+// withUDP returns a Table in which n2 has lasting flows, and the speaker answers pings.
+func withUDP() steering.Table {
+	t := threeNodes()
+	t.UDP, t.Pinged = []netip.Addr{vip4, vip6}, []netip.Addr{vip4, vip6}
+	t.FlowSearches = []steering.Search{{Addresses: t.UDP, Ask: []string{"n2"}}}
+	return t
+}
+
 func allNodes() steering.Table {
 	t, set := threeNodes(), steering.Set{Nodes: []steering.Node{{Name: "n1", Weight: 1}, {Name: "n2", Weight: 2}, {Name: "n3", Weight: 1}}}
+	set.UDP = set.Nodes
 	t.Sets, t.Addresses[vip4], t.Addresses[vip6] = map[string]steering.Set{set.Name(): set}, set.Name(), set.Name()
 	return t
 }
@@ -87,6 +97,7 @@ func examples() map[string][]ruleset.Table {
 	return map[string][]ruleset.Table{
 		"entry-node":    Steering("herald", threeNodes(), kernel, deadline),
 		"only-holder":   Steering("herald", onlyHolder, kernel, deadline),
+		"udp":           Steering("herald", withUDP(), kernel, deadline),
 		"all-nodes":     Steering("herald", allNodes(), kernel, deadline),
 		"egress":        Steering("herald", withEgress(), kernel, deadline),
 		"return-path":   {ReturnPath(withoutRules, ways, deadline)},

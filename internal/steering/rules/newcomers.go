@@ -22,7 +22,7 @@ func (n node) newcomers() (out []path) {
 		return nil
 	}
 	for l, link := range n.Links {
-		out = append(out, path{link: link, priority: n.priority(l, self)})
+		out = append(out, path{link: link, number: n.pathNumber(l, self)})
 	}
 	return out
 }
@@ -64,8 +64,8 @@ func (s steer) sendToNewcomer(l steering.Link) Verdict {
 func (s search) fromNewcomers(then Verdict) (rules []Rule) {
 	for _, p := range s.newcomers() {
 		onLink := Is(InputInterface, s.device(p.link.Interface).Value())
-		question := NewRule(Is(s.ttl, Uint8(askTTL)), onLink, Assign{Field: Priority, To: p.priority}, then)
-		rules = append(rules, question.Because("a node that is new to this one asks"))
+		question := NewRule(Is(s.ttl, Uint8(askTTL)), onLink).Because("a node that is new to this one asks")
+		rules = append(rules, s.onPath(question, p, then)...)
 	}
 	return rules
 }

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"encoding/binary"
 	"net/netip"
 	"time"
 
@@ -69,7 +68,7 @@ func Priorities(name string, t steering.Table, k Kernel) map[steering.Path]uint3
 	for _, p := range newNode(name, t, k, time.Time{}).paths() {
 		for _, v4 := range []bool{true, false} {
 			subnet := steering.Subnet{Interface: p.link.Interface, IPv4: v4}
-			out[steering.Path{Subnet: subnet, Node: p.Node}] = binary.NativeEndian.Uint32([]byte(p.priority.Bytes))
+			out[steering.Path{Subnet: subnet, Node: p.Node}] = p.number
 		}
 	}
 	return out
@@ -78,9 +77,9 @@ func Priorities(name string, t steering.Table, k Kernel) map[steering.Path]uint3
 // ownPath leads back to this node, through the loopback interface. Its MAC addresses are arbitrary.
 func (n node) ownPath() path {
 	return path{
-		Peer:     steering.Peer{MAC: network.MAC{2, 5: 1}},
-		link:     steering.Link{Interface: Loopback.Name, MAC: network.MAC{2, 5: 2}},
-		priority: Class(firstPriority(n.name) + priorities - 1),
+		Peer:   steering.Peer{MAC: network.MAC{2, 5: 1}},
+		link:   steering.Link{Interface: Loopback.Name, MAC: network.MAC{2, 5: 2}},
+		number: firstPriority(n.name) + priorities - 1,
 	}
 }
 
@@ -96,14 +95,14 @@ func (s steer) ownProbes() []Rule {
 		return rules
 	})
 	return []Rule{
-		NewRule(Is(Priority, p.priority), Goto(send)),
+		NewRule(Is(Priority, p.priority()), Goto(send)),
 		NewRule(hasMACs(p.link.MAC, p.MAC), Goto(arrive)),
 	}
 }
 
 func hasMACs(from, to network.MAC) Match { return Is(RawMACs, Raw(append(to[:], from[:]...)...)) }
 
-// addProbes adds the chains for probes. They come before connection tracking and before all firewalls. What these do with a
+// addProbes adds the chains for probes and pings. They come before connection tracking and before all firewalls. What these do with a
 // packet on its way through the loopback interface counts, and what they do with a packet from Foreign does not.
 func (s search) addProbes() {
 	const beforeOthers = -450
@@ -115,10 +114,9 @@ func (s search) addProbes() {
 		return []Rule{isOwn.Then(Goto(s.chain("probe-leaves", s.probeLeaves)))}
 	})
 	s.hook("probes-in", Hook{Type: Filter, At: Prerouting, Priority: beforeOthers}, func() []Rule {
-		return []Rule{
-			isProbe.Then(Goto(s.chain("probe-arrives", s.probeArrives))),
-			s.isPreflight().Then(Goto(s.chain("preflight", s.preflight))).Because("a test before a move"),
-		}
+		rules := []Rule{isProbe.Then(Goto(s.chain("probe-arrives", s.probeArrives)))}
+		rules = append(rules, s.ifPreflight(Goto(s.chain("preflight", s.preflight)))...)
+		return append(rules, s.pings()...)
 	})
 }
 
@@ -157,12 +155,12 @@ func (s search) probeOfHolder() (rules []Rule) {
 
 // probed returns the priority of the path for each port of a probe.
 func (s search) probed() []Element {
-	out := []Element{{Key: Uint16(SelfPort(s.node.name)), Data: s.ownPath().priority}}
+	out := []Element{{Key: Uint16(SelfPort(s.node.name)), Data: s.ownPath().priority()}}
 	for i, n := range s.Neighbors {
 		for j, node := range n.Nodes {
 			for _, p := range s.paths[node] {
 				if p.link.Interface == n.Interface && n.IPv4 == (s.version == four) {
-					out = append(out, Element{Key: Uint16(NeighborPort(s.node.name, i, j)), Data: p.priority})
+					out = append(out, Element{Key: Uint16(NeighborPort(s.node.name, i, j)), Data: p.priority()})
 				}
 			}
 		}

@@ -157,13 +157,15 @@ func (r returnPath) learn(w Way) []Rule {
 		searching = append(searching, r.ttlBetween(earlierCopyTTL, earlierSearchTTL))
 	}
 	rules := []Rule{NewRule(NotIn(RawSourceMAC, r.alive()), Remember{Change: Add, Set: r.alive(), Key: RawSourceMAC, Timeout: aliveTime})}
-	rules = append(rules, r.isPreflight().Then(Accept).Because("a test before a move, and no request"))
+	rules = append(rules, r.ifPreflight(Accept)...)
 	rules = append(rules, r.learnSegmentSize(w)...)
 	for _, inSearch := range searching {
 		// This node may have received the packet from a client before. If other nodes then replaced the hop, answers would go in a circle.
 		for _, each := range r.ways {
-			known := finds(tcp.request, r.hops(tcp, each), RawDestinationMAC, w)
-			rules = append(rules, NewRule(inSearch).Then(known...).Then(Accept).Because("in a search, and its hop is known"))
+			for _, f := range []flows{tcp, others} {
+				known := slices.Concat(f.only.Statements, finds(f.request, r.hops(f, each), RawDestinationMAC, w))
+				rules = append(rules, NewRule(inSearch).Then(known...).Then(Accept).Because("in a search, and its hop is known"))
+			}
 		}
 	}
 	withHop := func(f flows) Concat { return append(slices.Clone(f.request), RawSourceMAC) }

@@ -14,12 +14,21 @@ import (
 // that client as without steering, and remembers the connection as evidence for the container. That is too late for this
 // connection, so package preflight asks the same question before an address moves by choice.
 
-// PreflightAck is the acknowledgment number of that package's test packets.
-const PreflightAck = 0x68657261
+// That package's test packets have PreflightAck as their acknowledgment number, or begin their UDP data with PreflightData. So the
+// same four bytes follow the first eight of both protocols.
+const (
+	PreflightAck  = 0x68657261
+	PreflightData = "hera\xd1\x7e\x57\x00"
+)
 
-// isPreflight matches these packets. The comparison of the TTL comes first, because it excludes nearly all others.
-func (v version) isPreflight() Rule {
-	return NewRule(v.ttlBetween(backTTL, askTTL), Is(TCPAck, Uint32(PreflightAck)))
+// ifPreflight returns the rules that give a verdict for these packets. The comparison of the TTL comes first, because it excludes
+// nearly all others.
+func (v version) ifPreflight(then Verdict) []Rule {
+	inSearch := NewRule(v.ttlBetween(backTTL, askTTL)).Because("a test before a move")
+	return []Rule{
+		inSearch.Then(Is(TCPAck, Uint32(PreflightAck)), then),
+		inSearch.Then(Is(Transport, UDP), Is(UDPData, Raw([]byte(PreflightData)...)), then),
+	}
 }
 
 // preflight returns the rules for such a packet. They also apply on a node that does not steer. Its pod would answer with a reset,
@@ -44,32 +53,31 @@ const (
 
 // checkReturned returns the rule that drops a packet that comes back changed.
 func (s search) checkReturned() Rule {
-	changed := s.chain("port-changed", func() []Rule {
-		return []Rule{
-			NewRule(s.remember(Update, s.changed(), evidenceTime)),
-			NewRule(Remember{Change: Update, Set: s.rewritten(), Key: s.source, Timeout: rewrittenTime}),
-			NewRule(notFirst, Drop),
-			s.backToEntry(Rule{}),
+	changed := s.chain(s.named("port-changed"), func() []Rule {
+		skipClient := NewRule(Remember{Change: Update, Set: s.rewritten(), Key: s.source, Timeout: rewrittenTime})
+		if s.transport == udp {
+			return []Rule{skipClient, NewRule(Drop)}
 		}
+		return []Rule{NewRule(s.remember(Update, s.changed(), evidenceTime)), skipClient, NewRule(notFirst, Drop), s.backToEntry(Rule{})}
 	})
-	unexpected := s.chain("unexpected", func() []Rule {
+	unexpected := s.chain(s.named("unexpected"), func() []Rule {
 		return []Rule{
 			NewRule(In(s.flow, s.recent()), Return),
 			NewRule(In(s.destination, s.overflowed()), Return),
-			NewRule(Is(Transport, TCP), s.fromPeer(), Goto(changed)).Because("the network has changed its port"),
+			NewRule(Is(Transport, s.transport.number), s.fromPeer(), Goto(changed)).Because("the network has changed its port"),
 		}
 	})
 	return NewRule(s.ttlBetween(backTTL, unsureTTL), NotIn(s.flow, s.searched()), Jump(unexpected))
 }
 
-// skipRewritten returns the rules that begin no search for a client whose packets are changed. Its further connections are evidence too.
-func (s search) skipRewritten() []Rule {
+// skipRewritten returns the rules that begin no search for a client whose packets are changed. Its further TCP connections are
+// evidence too. UDP is none, so that a flood of it cannot make nodes stop steering TCP.
+func (s search) skipRewritten() (rules []Rule) {
 	isRewritten := NewRule(In(s.source, s.rewritten()))
-	return []Rule{
-		isRewritten.Then(s.remember(Update, s.changed(), evidenceTime)),
-		s.backToEntry(isRewritten.Then(s.fromPeer())),
-		isRewritten.Then(Accept).Because("as without steering"),
+	if s.transport == tcp {
+		rules = append(rules, isRewritten.Then(s.remember(Update, s.changed(), evidenceTime)), s.backToEntry(isRewritten.Then(s.fromPeer())))
 	}
+	return append(rules, isRewritten.Then(Accept).Because("as without steering"))
 }
 
 // backToEntry completes a rule for a packet that the network has changed on its way from the entry node.

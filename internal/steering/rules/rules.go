@@ -1,9 +1,9 @@
 // Package rules turns a steering.Table into nftables tables. It only computes. The files in testdata show the results.
 //
 // Steering has three tables. That of the family netdev sees packets before connection tracking and kube-proxy, and forwards
-// those that other nodes serve (steer.go, answers.go). Those of the two IP versions search for connections that this node
-// does not know (search.go), and translate connections of pods (egress.go). Probes show whether this works (probe.go),
-// and so do the packets that come back (rewritten.go).
+// those that other nodes serve (steer.go, answers.go). Those of the two IP versions search for connections and UDP flows
+// that this node does not know (search.go, udp.go, copy.go), translate connections of pods (egress.go), and hide pings from the
+// kernel (ping.go). Probes show whether this works (probe.go), and so do the packets that come back (rewritten.go).
 //
 // The rules have a deadline, after which the node serves all new connections that reach it. Searches end a minute later. It is a
 // time of day, so that rules from a saved file have no effect either. Two things have no deadline: a node sends back
@@ -20,17 +20,19 @@ import (
 
 // Kernel is what the rules depend on beside the Table.
 type Kernel struct {
-	// Interfaces has the index of each link and uplink that exists.
+	// Interfaces has the index of each link, uplink and other interface with requests that exists.
 	Interfaces map[string]int
 	// Uplinks are the interfaces of the default routes, sorted.
 	Uplinks []string
 	// Strict are the links on which rp_filter drops the IPv4 packets of clients, because these belong to other interfaces.
 	Strict []string
 	// TEE means that only iptables' target can copy packets. NoRandom means that rules have no random numbers. NoForward means
-	// that they can only send a copy of a frame.
-	TEE, NoRandom, NoForward bool
+	// that they can only send a copy of a frame. NoFIB means that they cannot look up routes.
+	TEE, NoRandom, NoForward, NoFIB bool
 	// Timeouts are those for which a packet can renew the entry of a TCP connection, sorted. They are empty if one is unknown.
 	Timeouts []time.Duration
+	// FlowTimeouts are those of UDP.
+	FlowTimeouts steering.FlowTimeouts
 }
 
 // node is what all parts of the three tables are built from.

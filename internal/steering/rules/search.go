@@ -37,11 +37,23 @@ const (
 // connection, and drop it otherwise.
 const earlierCopyTTL, earlierSearchTTL = 12, 15
 
-const (
+// transport is what differs between the searches for TCP and UDP. Each has its own chains and memories, so that a flood of one
+// does not affect the other.
+type transport struct {
+	number Value
+	prefix string // of their names
 	// questionsPerSecond limits the questions of a node in searches that find nothing, for each Search. Anybody can cause these
 	// at will. Beyond the limit, no search begins for the address during floodTime, except for connections that were found before.
-	questionsPerSecond = 1000
-	floodTime          = time.Second
+	questionsPerSecond int
+}
+
+var (
+	tcp = transport{TCP, "", 1000}     // and ICMP errors
+	udp = transport{UDP, "udp-", 5000} // each new flow is such a search
+)
+
+const (
+	floodTime = time.Second
 	// foundTime is how long a connection that was found is searched for despite a flood, after its last packet.
 	foundTime = 10 * time.Minute
 	// searchTime is longer than any search.
@@ -60,12 +72,13 @@ type search struct {
 	node
 	*builder
 	version
-	paths map[string][]path // by node, one for each link on which it has an address of this version
-	flow  Concat            // identifies a connection well enough
+	transport transport
+	paths     map[string][]path // by node, one for each link on which it has an address of this version
+	flow      Concat            // identifies a connection well enough
 }
 
 func (n node) addSearch(b *builder, v version) {
-	s := search{n, b, v, map[string][]path{}, Concat{v.source, SourcePort, v.destination}}
+	s := search{n, b, v, tcp, map[string][]path{}, Concat{v.source, SourcePort, v.destination}}
 	for _, p := range n.paths() {
 		if p.Has(v.loopback) {
 			s.paths[p.Node] = append(s.paths[p.Node], p)
@@ -78,12 +91,23 @@ func (n node) addSearch(b *builder, v version) {
 	s.changed() // it keeps its elements while the node does not search
 }
 
+// named returns the name of a chain or a memory for the protocol.
+func (s search) named(name string) string { return s.transport.prefix + name }
+
+// entries returns a match for each interface on which the packets of clients arrive.
+func (s search) entries() (out []Match) {
+	for _, name := range slices.Sorted(maps.Keys(s.kernel.Interfaces)) {
+		out = append(out, Is(InputInterface, s.device(name).Value()))
+	}
+	return out
+}
+
 // SearchChain is the chain in which searches begin. A node that serves what reaches it does not have it.
 const SearchChain = "prerouting"
 
 func (s search) addEntry() {
 	s.hook(SearchChain, Hook{Type: Filter, At: Prerouting, Priority: afterTracking}, func() []Rule {
-		var rules []Rule
+		rules := s.flows()
 		if !slices.ContainsFunc(s.Searches, func(one steering.Search) bool { return len(s.reachable(one).Addresses) > 0 }) {
 			// This is usual at layer 2. All packets of the node pass this chain, so one comparison is all that it should cost.
 			rules = append(rules, NewRule(IsNot(s.ttl, Uint8(askTTL)), Accept).Because("no other node holds an address, or asks"))
@@ -128,13 +152,17 @@ func (s search) unknown() []Rule {
 	searches := map[netip.Addr]Verdict{}
 	for _, one := range s.Searches {
 		if one = s.reachable(one); len(one.Addresses) > 0 {
-			verdict := Goto(s.chain(searchName("search", one), func() []Rule { return s.askInTurn(one) }))
+			verdict := Goto(s.chain(searchName(s.named("search"), one), func() []Rule { return s.askInTurn(one) }))
 			for _, addr := range one.Addresses {
 				searches[addr] = verdict
 			}
 		}
 	}
-	addresses := s.verdicts("addresses", s.version, maps.Keys(s.Addresses), func(addr netip.Addr) Verdict {
+	all := maps.Keys(s.Addresses)
+	if s.transport == udp {
+		all = slices.Values(s.UDP)
+	}
+	addresses := s.verdicts(s.named("addresses"), s.version, all, func(addr netip.Addr) Verdict {
 		if verdict, searched := searches[addr]; searched {
 			return verdict
 		}
@@ -252,8 +280,8 @@ func searchName(kind string, one steering.Search) string {
 
 // askInTurn returns the rules of a Search. The sender of a packet that comes back shows whose turn is next.
 func (s search) askInTurn(one steering.Search) (rules []Rule) {
-	begin := Jump(s.chain("begin", s.begin))
-	end := Goto(s.chain(searchName("after", one), func() []Rule { return s.afterAsking(one) }))
+	begin := Jump(s.chain(s.named("begin"), s.begin))
+	end := Goto(s.chain(searchName(s.named("after"), one), func() []Rule { return s.afterAsking(one) }))
 	turn := func(i int) []Statement {
 		if i == len(one.Ask) {
 			return []Statement{end}
@@ -262,7 +290,7 @@ func (s search) askInTurn(one steering.Search) (rules []Rule) {
 	}
 	if len(one.Copy) > 0 {
 		rules = append(rules, NewRule(Below(s.ttl, Uint8(earlierCopyTTL+1)), Drop).Because("a copy begins no search"))
-	} else if one.Last == "" {
+	} else if one.Last == "" && s.transport == tcp {
 		rules = append(rules, NewRule(Is(s.ttl, Uint8(unsureTTL)), s.remember(Update, s.unsure(), searchTime)))
 	}
 	rules = append(rules, s.checkReturned())
@@ -300,17 +328,19 @@ func (s search) afterAsking(one steering.Search) (rules []Rule) {
 	case one.Last != "":
 		return []Rule{NewRule(s.sendWith(askTTL), s.passTo(one.Last)).Because("it has no rules, and sends nothing back")}
 	}
-	// Neither of these is "not found". After a change of the timeouts, no packet fits its entry until the rules have followed.
-	rules = append(rules,
-		NewRule(AnyFlag{Field: State, Flags: EstablishedOrNew}, In(s.flow, s.unsure()), Drop).Because("another node may have it"),
-		NewRule(AnyFlag{Field: State, Flags: Established}, Accept).Because("only this node has an entry"),
-	)
+	if s.transport == tcp {
+		// Neither of these is "not found". After a change of the timeouts, no packet fits its entry until the rules have followed.
+		rules = append(rules,
+			NewRule(AnyFlag{Field: State, Flags: EstablishedOrNew}, In(s.flow, s.unsure()), Drop).Because("another node may have it"),
+			NewRule(AnyFlag{Field: State, Flags: Established}, Accept).Because("only this node has an entry"),
+		)
+	}
 	if !s.NodeLost {
-		searches := max(questionsPerSecond/len(one.Ask), 1)
+		searches := max(s.transport.questionsPerSecond/len(one.Ask), 1)
 		flood := Remember{Change: Update, Set: s.flooded(), Key: s.destination, Timeout: floodTime}
 		rules = append(rules, NewRule(OverLimit{PerSecond: searches, Burst: searches}, flood))
 	}
-	return append(rules, NewRule(Goto(s.chain("not-found", s.notFound))))
+	return append(rules, NewRule(Goto(s.chain(s.named("not-found"), s.notFound))))
 }
 
 func (s search) notFound() []Rule {
@@ -332,7 +362,7 @@ func (s search) flooded() string {
 }
 
 func (s search) memory(name string, key Concat, comment string) string {
-	return s.set(Set{Name: name, Key: key, Size: maxRemembered, Comment: comment}, nil)
+	return s.set(Set{Name: s.named(name), Key: key, Size: maxRemembered, Comment: comment}, nil)
 }
 
 func (s search) remember(change Change, set string, timeout time.Duration) Remember {
@@ -341,29 +371,3 @@ func (s search) remember(change Change, set string, timeout time.Duration) Remem
 
 // sendWith sets the TTL so that a copy of the packet has this one. The kernel lowers the TTL of a copy.
 func (s search) sendWith(ttl uint8) Assign { return s.setTTL(ttl + 1) }
-
-// passTo returns the verdict that sends a packet to a node.
-func (s search) passTo(node string) Verdict {
-	return Goto(s.chain(identifier("to", node), func() []Rule { return s.copyTo(node, Drop) }))
-}
-
-// copyTo returns the rules that send a copy of a packet to a node. It stays on the link on which it has arrived, because the node
-// may drop it on another one (rp_filter).
-func (s search) copyTo(node string, then Verdict) (rules []Rule) {
-	rules = append(rules, NewRule(IsNot(s.source, s.foreign()), s.count(node)))
-	for i, p := range slices.Backward(s.paths[node]) {
-		var rule Rule
-		if i > 0 {
-			rule = NewRule(Is(InputInterface, s.device(p.link.Interface).Value()))
-		}
-		rules = append(rules, rule.Then(Assign{Field: Priority, To: p.priority}, s.toLoopback(s.kernel), then))
-	}
-	return rules
-}
-
-// toLoopback copies a packet to the loopback interface, from where the netdev table sends it to another node. Copies that the
-// tables of the IP versions send through other interfaces themselves would be lost: the queueing discipline fq drops them while a
-// program on the node requests timestamps, and firewalls drop them as untracked.
-func (v version) toLoopback(k Kernel) Copy {
-	return Copy{Device: Loopback, Gateway: v.loopback, TEE: k.TEE}
-}

@@ -28,10 +28,12 @@ const (
 // path is another node on one of this node's links.
 type path struct {
 	steering.Peer
-	link steering.Link
-	// priority marks the packets that are to take this path. Firewalls change marks, but not priorities.
-	priority Value
+	link   steering.Link
+	number uint32 // see priority
 }
+
+// priority marks the packets that are to take the path. Firewalls change marks, but not priorities.
+func (p path) priority() Value { return Class(p.number) }
 
 // chain returns the name of the chain that sends frames on the path. Names of nodes have no underscores.
 func (p path) chain() string { return identifier("to", p.Node+"_"+p.link.Interface) }
@@ -41,16 +43,16 @@ func (n node) paths() (out []path) {
 	for l, link := range n.Links {
 		for _, peer := range link.Peers {
 			if i, known := slices.BinarySearch(n.Nodes, peer.Node); known {
-				out = append(out, path{peer, link, n.priority(l, i)})
+				out = append(out, path{peer, link, n.pathNumber(l, i)})
 			}
 		}
 	}
 	return out
 }
 
-// priority returns the priority of a path, by the indices of its link and its node.
-func (n node) priority(link, node int) Value {
-	return Class(firstPriority(n.name) + uint32(link*len(n.Nodes)+node))
+// pathNumber returns the number of a path, by the indices of its link and its node.
+func (n node) pathNumber(link, node int) uint32 {
+	return firstPriority(n.name) + uint32(link*len(n.Nodes)+node)
 }
 
 // priorities is how many priorities belong to the tables of one name.
@@ -61,6 +63,11 @@ func firstPriority(name string) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(name))
 	return (h.Sum32()>>2 | 1<<30) &^ (priorities - 1)
+}
+
+// prioritiesFrom matches a block of them.
+func prioritiesFrom(first uint32) Between {
+	return Between{Field: Priority, First: Class(first), Last: Class(first + priorities - 1)}
 }
 
 // steer builds the netdev table.
@@ -94,20 +101,18 @@ func (n node) hasIngress() bool { return n.hasEgress() || len(n.Sets) > 0 }
 
 // fromSearches returns the rules that send packets from the loopback interface to other nodes.
 func (s steer) fromSearches() []Rule {
-	first := firstPriority(s.name)
-	ours := Between{Field: Priority, First: Class(first), Last: Class(first + priorities - 1)}
-	removed := NewRule(ours, Drop).Because("its node has just been removed")
-	return slices.Concat([]Rule{s.byPriority()}, s.ownProbes(), []Rule{removed})
+	removed := NewRule(prioritiesFrom(firstPriority(s.name)), Drop).Because("its node has just been removed")
+	return slices.Concat([]Rule{s.restoreFlags(), s.byPriority()}, s.ownProbes(), []Rule{removed})
 }
 
 // byPriority returns a rule that sends a packet on the path of its priority.
 func (s steer) byPriority() Rule {
 	paths := s.set(Set{Name: "paths", Key: Concat{Priority}, Data: Verdicts}, func() (out []Element) {
 		for _, p := range s.paths {
-			out = append(out, Element{Key: p.priority, Data: s.send(p)})
+			out = append(out, Element{Key: p.priority(), Data: s.send(p)})
 		}
 		for _, p := range s.newcomers() {
-			out = append(out, Element{Key: p.priority, Data: s.sendToNewcomer(p.link)})
+			out = append(out, Element{Key: p.priority(), Data: s.sendToNewcomer(p.link)})
 		}
 		return out
 	})
@@ -202,19 +207,24 @@ func (n node) distributed(yield func(netip.Addr) bool) {
 func (s steer) distribute(l steering.Link, v version, name string) (rules []Rule) {
 	set := s.node.Sets[name]
 	byHash := func(nodes []steering.Node, of ...*Field) VerdictMap {
-		id := identifier("buckets", steering.Set{Nodes: nodes}.Name(), l.Interface) // many sets have the same nodes for UDP
+		id := identifier("buckets", steering.Set{Nodes: nodes}.Name(), l.Interface) // many sets have the same nodes
 		buckets := s.set(Set{Name: id, Key: Concat{Numbers}, Data: Verdicts}, func() []Element { return s.buckets(l, nodes) })
 		return VerdictMap{Key: Hash{Of: of, Modulus: steering.BucketsOf(nodes), Seed: hashSeed}, Map: buckets}
 	}
 	switch {
+	case set.ByClient && set.TCP != nil:
+		rules = append(rules, NewRule(Is(Transport, TCP), byHash(set.TCP, v.source)))
 	case set.ByClient:
 	case s.RewrittenAt != "":
 		rules = append(rules, NewRule(Is(Transport, TCP), Accept).Because("the network changes some packets between nodes"))
 	default:
 		rules = append(rules, NewRule(v.unfragmented(), byHash(set.ForTCP(), v.source, TCPSourcePort)))
 	}
-	// Whether a UDP flow is new cannot be determined, so its bucket must not depend on the port. Fragments have no port. The entry
-	// node answers pings itself, and searches for the connection of an ICMP error.
+	// Fragments have no port, so the bucket of other protocols does not depend on it. The entry node answers pings itself, and
+	// searches for the connection of an ICMP error.
+	if set.UDP != nil {
+		rules = append(rules, NewRule(Is(Transport, UDP), byHash(set.UDP, v.source)))
+	}
 	return append(rules, NewRule(IsNot(Transport, v.icmp), byHash(set.Nodes, v.source)))
 }
 

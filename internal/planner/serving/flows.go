@@ -1,0 +1,53 @@
+package serving
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// flowsAmong returns how to search for the UDP flows to an address, given the search for its TCP connections. The first packet of
+// each new flow visits all these nodes, and is lost while one of them is dead. So they are only those that report lasting flows, or
+// may be about to.
+func (f search) flowsAmong(addr netip.Addr, h *holders, connections steering.Search) (out steering.Search) {
+	receives := slices.Contains(h.receivers, f.cluster.Self)
+	for _, node := range connections.Ask {
+		p := f.peers[node]
+		left, hasLeft := h.former[node]
+		isReceiver := slices.Contains(h.receivers, node)
+		// A node that gets no traffic asks at no cost. If the address comes here, its rules are ready before the first packet.
+		inAdvance := isReceiver && !receives
+		unreported := hasLeft && !steering.Settled(f.now.Sub(left)) || (isReceiver || hasLeft) && !p.reports
+		if p.rules == network.FlowRules && (p.flows.MayHave(addr) || inAdvance || unreported) {
+			out.Ask = append(out.Ask, node)
+		}
+	}
+	return out
+}
+
+// SeesEarlierRules returns this node's value of network.Health.SeesEarlierRules, as of the last Update.
+func (s *Planner) SeesEarlierRules() bool { return s.earlier.seen }
+
+// earlierRules is whether another node has rules that ignore UDP flows, or had them until a moment ago. Nodes distribute flows as
+// these rules do until all have had time to begin to ask that node.
+type earlierRules struct {
+	seen  bool
+	ended time.Time // when the last node was upgraded; zero while one is not
+}
+
+func (e *earlierRules) update(peers map[string]peer, now time.Time, soon func(time.Time)) {
+	for _, p := range peers {
+		if p.rules.IgnoreFlows() || p.unknownRules {
+			*e = earlierRules{seen: true}
+			return
+		}
+	}
+	if e.seen && e.ended.IsZero() {
+		e.ended = now
+	}
+	e.seen = e.seen && !steering.Settled(now.Sub(e.ended))
+	soon(e.ended.Add(steering.Settling))
+}

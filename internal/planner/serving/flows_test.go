@@ -1,0 +1,124 @@
+package serving
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/cluster/clustertest"
+	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/planner/plannertest"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// withUDP returns a Service with a UDP port and some pods.
+func withUDP(port int32, pods string) cluster.Service {
+	svc := plannertest.Service("shop", "Cluster", vip)
+	svc.Spec.Ports = []corev1.ServicePort{{Port: port, Protocol: "UDP"}}
+	return clustertest.WithPods(svc, strings.Fields(pods)...)
+}
+
+// n1 looks for flows to an address, and only n3 may have some.
+func TestOnlyNodesWithLastingFlowsAreAsked(t *testing.T) {
+	type change func(n3 *network.Member)
+	var (
+		lasting  change = func(m *network.Member) { m.Health.Flows.Add(vipAddr) }
+		lingers  change = func(m *network.Member) { m.Health.Lingering.Add(vipAddr) }
+		starting change = func(m *network.Member) { m.Health.Steers = false }
+		earlier  change = func(m *network.Member) { m.Health.Rules = network.AnsweringRules }
+		flushed  change = func(m *network.Member) { lasting(m); m.Health.Flushed = true }
+		dead     change = func(m *network.Member) { m.Node = "" }
+	)
+	type step struct {
+		after time.Duration
+		owner string // empty with BGP
+		n3    change // nil if it steers, and reports nothing
+		asked bool
+	}
+	for story, steps := range map[string][]step{
+		"it has only short flows":     {{0, "n3", nil, true}, {0, "n1", nil, true}, {steering.Settling, "n1", nil, false}},
+		"it has only TCP connections": {{0, "n1", lingers, false}},
+		"it has sessions":             {{0, "n3", lasting, true}, {0, "n1", lasting, true}, {cacheTime, "n1", lasting, true}, {0, "n1", nil, false}},
+		"its speaker restarts":        {{0, "n1", lasting, true}, {time.Minute, "n1", starting, true}, {time.Second, "n1", nil, false}},
+		"it restarts without flows":   {{0, "n1", nil, false}, {0, "n1", starting, false}},
+		"it restarts as the owner":    {{0, "n3", starting, true}, {0, "n1", starting, true}, {time.Minute, "n1", starting, true}},
+		"it has an earlier version":   {{0, "n3", earlier, false}, {0, "n1", earlier, false}},
+		"it reaches no pods":          {{0, "n1", flushed, false}},
+		"it dies":                     {{0, "n1", lasting, true}, {time.Minute, "n1", dead, false}},
+		"routers use all nodes":       {{0, "", nil, false}, {0, "", lasting, true}, {0, "", nil, false}, {0, "", starting, true}},
+	} {
+		p, now := largeCluster("n1", 3, nil), epoch
+		advertisement := map[bool]string{false: "L2Advertisement all {}", true: "BGPAdvertisement all {}"}[steps[0].owner == ""]
+		p.SetConfig(plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}", advertisement,
+			"BGPPeer router {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512}"))
+		p.SetService(shop, withUDP(443, "a@n2"))
+		n1, n2, n3 := p.Members["n1"], p.Members["n2"], p.Members["n3"]
+		p.State.Update(now.Add(-time.Minute))
+		for i, step := range steps {
+			members := []network.Member{n1, n2, n3}
+			if step.n3 != nil {
+				step.n3(&members[2])
+			}
+			p.SetMembers(slices.DeleteFunc(members, func(m network.Member) bool { return m.Node == "" }))
+			p.Owner, now = func(netip.Addr) string { return step.owner }, now.Add(step.after)
+			var want []steering.Search
+			if step.asked {
+				want = []steering.Search{{Addresses: []netip.Addr{vipAddr}, Ask: []string{"n3"}}}
+			}
+			if table, _ := p.Update(now); fmt.Sprint(table.FlowSearches) != fmt.Sprint(want) {
+				t.Errorf("%s, step %d: the searches are %v, want %v", story, i+1, table.FlowSearches, want)
+			}
+		}
+	}
+}
+
+func TestDNSIsNeverSearchedFor(t *testing.T) {
+	p := steeringNodes(t, "L2Advertisement all {}", "")
+	p.Owner = func(netip.Addr) string { return "n3" }
+	p.SetService(shop, withUDP(network.DNSPort, "a@n2"))
+	table, _ := p.Update(epoch)
+	if len(table.UDP)+len(table.FlowSearches) > 0 {
+		t.Errorf("the table has UDP for %v, and the searches %v", table.UDP, table.FlowSearches)
+	}
+	p.SetService(shop, withUDP(443, "a@n2"))
+	if p.IsCurrent(table, map[netip.Addr]struct{}{vipAddr: {}}, epoch) {
+		t.Error("the table counts as current after the Service has got another port")
+	}
+}
+
+// A flow that began on n3 breaks if an entry node sends it to a node that does not ask n3 yet.
+func TestUDPGoesToNodesWithPodsOnlyAfterTheLastUpgrade(t *testing.T) {
+	p := steeringNodes(t, "L2Advertisement all {distribution: AllNodes}", "")
+	p.SetService(shop, withUDP(443, "a@n2"))
+	n1, n2, n3 := p.Members["n1"], p.Members["n2"], p.Members["n3"]
+	now := epoch
+	for _, step := range []struct {
+		story  string
+		change func()
+		byPods bool
+	}{
+		{"n3 has earlier rules", func() { n3.Health.Rules = network.AnsweringRules }, false},
+		{"its new speaker starts", func() { n3.Health.Rules, n3.Health.Steers = network.FlowRules, false }, false},
+		{"it steers", func() { n3.Health.Steers = true }, false},
+		{"n2 has not noticed that", func() { now, n2.Health.SeesEarlierRules = now.Add(steering.Settling), true }, false},
+		{"all nodes have", func() { n2.Health.SeesEarlierRules = false }, true},
+		{"n3 restarts", func() { n3.Health.Steers = false }, true},
+	} {
+		step.change()
+		var table steering.Table
+		for range 2 { // n1 reports what it has seen, and reads its own report
+			n1.Health.SeesEarlierRules = p.SeesEarlierRules()
+			p.SetMembers([]network.Member{n1, n2, n3})
+			table, _ = p.Update(now)
+		}
+		if set := table.Sets[table.Addresses[vipAddr]]; (fmt.Sprint(set.UDP) == "[{n2 1}]") != step.byPods {
+			t.Errorf("%s: the set is %+v", step.story, set)
+		}
+	}
+}

@@ -1,0 +1,26 @@
+package rules
+
+import (
+	"slices"
+
+	. "heraldlb.io/herald/internal/ruleset"
+)
+
+// pings returns the rules that drop the pings that the speaker answers. It gets them before these rules. The kernel would route
+// them on, and send errors to the client. In mode IPVS, kube-proxy makes the addresses local, and the kernel answers itself.
+func (s search) pings() []Rule {
+	if s.kernel.NoFIB || len(s.sorted(slices.Values(s.Pinged))) == 0 {
+		return nil
+	}
+	request := Is(ICMPType, EchoRequest)
+	if s.version == six {
+		request = Is(ICMPv6Type, EchoRequestV6)
+	}
+	answered := s.chain("ping", func() (rules []Rule) {
+		for _, fromOutside := range s.entries() {
+			rules = append(rules, NewRule(fromOutside, IsNot(DestinationType, Local), Drop).Because("the speaker answers"))
+		}
+		return rules
+	})
+	return []Rule{NewRule(request, In(s.destination, s.addresses("pinged", s.version, slices.Values(s.Pinged))), Goto(answered))}
+}
