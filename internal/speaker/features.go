@@ -8,7 +8,6 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/config"
-	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/serving"
 	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/steering"
@@ -38,13 +37,11 @@ func (s *steeringPart) addStatus(out *v1beta1.SpeakerStatus) {
 // features returns the state of each feature of the container.
 func (s *steeringPart) features() *v1beta1.Features {
 	status := s.status()
-	var health network.Health
-	s.addHealth(&health)
 	f := v1beta1.Features{
 		Steering:    featureOf(status.Steers(), status.SteeringFault()),
 		Egress:      s.egressFeature(),
 		ReturnPath:  v1beta1.Feature{State: v1beta1.FeatureUnused},
-		UDPSessions: health.Rules >= network.FlowRules,
+		UDPSessions: status.Steers(),
 		Outdated:    status.Outdated,
 	}
 	if status.Steers() {
