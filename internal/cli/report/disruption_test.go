@@ -116,7 +116,9 @@ func TestWhatAChangeOfNodesBreaks(t *testing.T) {
 		{"UDP", drain("n1"), ""},
 		{"UDP", Change{Without: []string{"n1"}}, udpOfWeb + ": they end with their serving node, n1"},
 		{"SCTP", Change{Without: []string{"n2"}}, ""}, // the address is lost
-		{"UDP AllNodes", Change{Without: []string{"n3"}}, ""},
+		{"UDP affinity AllNodes", Change{Without: []string{"n3"}}, ""},
+		{"TCP affinity AllNodes", drain("n3"), ""},
+		{"TCP affinity AllNodes n1:earlier", drain("n3"), affinityOfWeb + partly},
 		{"UDP AllNodes", Change{Without: []string{"n1"}}, ""},
 		{"UDP AllNodes n3:pod", drain("n3"), ""},
 		{"UDP AllNodes n1:earlier", drain("n3"), udpOfWeb + partly + "an earlier version"},
@@ -154,7 +156,7 @@ func TestExplainSpeaksOfTheProtocolsOfAService(t *testing.T) {
 		"SCTP BGP":          {"a change of the serving nodes (n1, n2, n3) breaks SCTP associations"},
 
 		"UDP AllNodes n1:earlier":      {"distributed to 3 nodes", "serving nodes (n1, n2, n3) breaks UDP sessions"},
-		"TCP affinity AllNodes n3:pod": {"n2, n3) breaks session affinity"},
+		"TCP affinity AllNodes n3:pod": {"distributed to 2 nodes", "serving nodes (n2, n3) breaks session affinity"},
 	} {
 		s := steered(cluster)
 		explained := Explain(s, &s.Services[0])

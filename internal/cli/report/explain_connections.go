@@ -78,7 +78,7 @@ func (e *explainer) breakingConnections(addr netip.Addr) {
 
 // whyItStays has the text for each value of v1beta1.Announcement.Stays that the owner of an address can report.
 var whyItStays = map[string]string{
-	v1beta1.StaysFlows:            "a move would break SCTP associations, or UDP sessions while a node runs an earlier version. It moves when these have ended, or its only pod is replaced",
+	v1beta1.StaysFlows:            "a move would break SCTP associations, or UDP sessions during an upgrade. It moves when these have ended, or its only pod is replaced",
 	v1beta1.StaysSessionAffinity:  "a move would end the session affinity of its clients. It moves when its only pod is replaced",
 	v1beta1.StaysPinned:           "a user has moved it there, or the speaker has restarted. It can move when a pod is deleted, or the node is cordoned",
 	v1beta1.StaysPodReplaced:      "the pods on other nodes are being replaced",
