@@ -17,11 +17,10 @@ func (f search) flowsAmong(addr netip.Addr, h *holders, connections steering.Sea
 	for _, node := range connections.Ask {
 		p := f.peers[node]
 		left, hasLeft := h.former[node]
-		isReceiver := slices.Contains(h.receivers, node)
+		unreported := hasLeft && !steering.Settled(p.reported.Sub(left))
 		// A node that gets no traffic asks at no cost. If the address comes here, its rules are ready before the first packet.
-		inAdvance := isReceiver && !receives
-		unreported := hasLeft && !steering.Settled(f.now.Sub(left)) || (isReceiver || hasLeft) && !p.reports
-		if p.rules == network.FlowRules && (p.flows.MayHave(addr) || inAdvance || unreported) {
+		inAdvance := !receives && slices.Contains(h.receivers, node)
+		if p.rules == network.FlowRules && (p.flows.MayHave(addr) || unreported || inAdvance) {
 			out.Ask = append(out.Ask, node)
 		}
 	}

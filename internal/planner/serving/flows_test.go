@@ -43,6 +43,7 @@ func TestOnlyNodesWithLastingFlowsAreAsked(t *testing.T) {
 	}
 	for story, steps := range map[string][]step{
 		"it has only short flows":     {{0, "n3", nil, true}, {0, "n1", nil, true}, {steering.Settling, "n1", nil, false}},
+		"it falls silent after that":  {{0, "n3", nil, true}, {0, "n1", nil, true}, {steering.Settling, "n1", nil, false}, {0, "n1", starting, false}},
 		"it has only TCP connections": {{0, "n1", lingers, false}},
 		"it has sessions":             {{0, "n3", lasting, true}, {0, "n1", lasting, true}, {cacheTime, "n1", lasting, true}, {0, "n1", nil, false}},
 		"its speaker restarts":        {{0, "n1", lasting, true}, {time.Minute, "n1", starting, true}, {time.Second, "n1", nil, false}},
@@ -51,7 +52,7 @@ func TestOnlyNodesWithLastingFlowsAreAsked(t *testing.T) {
 		"it has an earlier version":   {{0, "n3", earlier, false}, {0, "n1", earlier, false}},
 		"it reaches no pods":          {{0, "n1", flushed, false}},
 		"it dies":                     {{0, "n1", lasting, true}, {time.Minute, "n1", dead, false}},
-		"routers use all nodes":       {{0, "", nil, false}, {0, "", lasting, true}, {0, "", nil, false}, {0, "", starting, true}},
+		"routers use all nodes":       {{0, "", nil, false}, {0, "", lasting, true}, {0, "", nil, false}, {0, "", starting, false}},
 	} {
 		p, now := largeCluster("n1", 3, nil), epoch
 		advertisement := map[bool]string{false: "L2Advertisement all {}", true: "BGPAdvertisement all {}"}[steps[0].owner == ""]

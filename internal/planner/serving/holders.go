@@ -76,7 +76,6 @@ func (h *holders) update(receivers []string, peers map[string]peer, now time.Tim
 // search finds the holders of the addresses of one table.
 type search struct {
 	*Planner
-	now       time.Time
 	silent    []string            // peers with rules and without a current report: they can have connections to any address
 	returned  []string            // peers that have returned within catchUpTime
 	lingering []string            // peers that have reported connections or UDP flows
@@ -135,7 +134,7 @@ func askedIn(s steering.Search) string {
 }
 
 func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
-	f := search{Planner: s, now: now, routed: map[string][]string{}}
+	f := search{Planner: s, routed: map[string][]string{}}
 	for name, p := range s.peers {
 		trusted := p.reports && now.Sub(p.returned) >= returnTime
 		if p.reports && now.Sub(p.returned) < catchUpTime {

@@ -22,6 +22,8 @@ type peer struct {
 	rules network.Rules
 	// flows is what it has last reported as Flows. A speaker that starts does not know them yet.
 	flows network.AddressFilter
+	// reported is when that was last up to date.
+	reported time.Time
 	// lostRules is when it reported that they are removed; zero if it never has.
 	lostRules time.Time
 	// unknownRules means that it steers with a build before 9a0b47c. Nothing is known of what it does with a packet.
@@ -85,7 +87,7 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 		}
 		p.Health, p.reports, p.echoes = m.Health, present && m.Health.Steers, present && m.Health.Echoes
 		if p.flows = p.flows.Or(p.Flows); p.reports {
-			p.flows = p.Flows
+			p.flows, p.reported = p.Flows, now
 		}
 		isBack := present && (m.Health.Steers || m.Health.Rules == network.NoRules)
 		p.staysCutOff = p.staysCutOff && !isBack
