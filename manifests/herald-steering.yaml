@@ -554,7 +554,7 @@ spec:
               followPods:
                 default: true
                 description: |-
-                  followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP with
+                  followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP and UDP with
                   distribution AllNodes. Its connections then depend on fewer nodes. It changes no route.
                 type: boolean
               ipAddressPoolSelectors:
@@ -2412,7 +2412,7 @@ spec:
                 default: true
                 description: |-
                   followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster: as the owner,
-                  and for TCP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
+                  and for TCP and UDP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
                 type: boolean
               interfaces:
                 description: |-

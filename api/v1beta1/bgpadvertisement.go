@@ -80,7 +80,7 @@ type BGPAdvertisementSpec struct {
 	// +optional
 	Distribution Distribution `json:"distribution,omitempty"`
 
-	// followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP with
+	// followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP and UDP with
 	// distribution AllNodes. Its connections then depend on fewer nodes. It changes no route.
 	//
 	// +kubebuilder:default=true

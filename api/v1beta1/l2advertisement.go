@@ -100,7 +100,7 @@ type L2AdvertisementSpec struct {
 	Distribution Distribution `json:"distribution,omitempty"`
 
 	// followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster: as the owner,
-	// and for TCP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
+	// and for TCP and UDP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
 	//
 	// +kubebuilder:default=true
 	// +optional

@@ -144,7 +144,7 @@ spec:
               followPods:
                 default: true
                 description: |-
-                  followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP with
+                  followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster, for TCP and UDP with
                   distribution AllNodes. Its connections then depend on fewer nodes. It changes no route.
                 type: boolean
               ipAddressPoolSelectors:

@@ -75,7 +75,7 @@ spec:
                 default: true
                 description: |-
                   followPods prefers the nodes with ready endpoints of a Service with externalTrafficPolicy Cluster: as the owner,
-                  and for TCP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
+                  and for TCP and UDP with distribution AllNodes. Its connections then depend on fewer nodes. preferredNodeSelectors come first.
                 type: boolean
               interfaces:
                 description: |-

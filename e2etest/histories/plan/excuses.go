@@ -184,8 +184,8 @@ var (
 		Quote: "also remove kube-proxy's, and kube-proxy still reports that it is healthy",
 	}
 	Rehashed = excuse.Limit{
-		Name: "a hash gives a session to another node", Page: "concepts.md",
-		Quote: "It keeps only TCP connections: UDP flows continue on the new node",
+		Name: "a hash gives a session to another node", Page: "steering.md",
+		Quote: "a client that gets another node can get another pod",
 	}
 	OtherSide = excuse.Limit{
 		Name: "the entry node is on the other side of a split", Page: "layer2.md",
