@@ -198,11 +198,11 @@ func (k *kernel) Count(t steering.Table, lasting network.AddressFilter) (int, er
 	return asAdmin(func() (int, error) { return conntrack.Count(t, lasting) })
 }
 
-func (k *kernel) Flows() (network.AddressFilter, error) {
-	if k.idle {
-		return network.AddressFilter{}, nil
+func (k *kernel) Flows() (flows network.AddressFilter) {
+	if !k.idle {
+		flows, _ = asAdmin(func() (network.AddressFilter, error) { return k.driver.Flows(), nil }) // Apply reports a missing capability
 	}
-	return asAdmin(k.driver.Flows)
+	return flows
 }
 
 func (k *kernel) Lingering(t steering.Table) (network.AddressFilter, error) {

@@ -27,8 +27,8 @@ func (s *State) PodsOf(addr netip.Addr) (p Pods) {
 		p.SameNode = p.SameNode || svc.SameNode
 		p.Affinity = p.Affinity || svc.Affinity
 		p.PolicyLocal = p.PolicyLocal || svc.local
+		p.Protocols = p.Protocols.or(svc.Protocols)
 	}
-	p.Protocols = s.ProtocolsAt(addr)
 	return p
 }
 

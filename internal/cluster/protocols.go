@@ -37,14 +37,6 @@ func (p Protocols) or(o Protocols) Protocols {
 	return Protocols{TCP: p.TCP || o.TCP, SCTP: p.SCTP || o.SCTP, DNS: p.DNS || o.DNS, UDP: p.UDP || o.UDP}
 }
 
-// ProtocolsAt returns the protocols of all Services that share an address.
-func (s *State) ProtocolsAt(addr netip.Addr) (p Protocols) {
-	for _, key := range s.Holders[addr] {
-		p = p.or(s.Services[key].Protocols)
-	}
-	return p
-}
-
 // SurvivesMoves reports whether steering keeps all traffic to an address when it enters through another node. It does not find SCTP
 // associations, and each kube-proxy remembers session affinity for itself. With distribution AllNodes, the entry node decides nothing.
 func (s *State) SurvivesMoves(addr netip.Addr) bool {
@@ -55,19 +47,12 @@ func (s *State) SurvivesMoves(addr netip.Addr) bool {
 	return !slices.ContainsFunc(s.Holders[addr], suffers) || s.AllNodes(addr)
 }
 
-// updateFindsFlows updates FindsFlows. That is a change for each address with UDP.
-func (s *State) updateFindsFlows() {
-	finds := true
-	for _, m := range s.Members {
-		finds = finds && !m.Health.Rules.IgnoreFlows() && !m.Health.SeesEarlierRules
-	}
-	if finds == s.FindsFlows {
-		return
-	}
-	s.FindsFlows = finds
-	for addr := range s.Holders {
-		if s.ProtocolsAt(addr).UDP {
-			s.changes.Addresses[addr] = struct{}{}
+// allFindFlows returns State.FindsFlows.
+func allFindFlows(members map[string]network.Member) bool {
+	for _, m := range members {
+		if m.Health.Rules.IgnoreFlows() || m.Health.SeesEarlierRules {
+			return false
 		}
 	}
+	return true
 }

@@ -189,15 +189,20 @@ func newChanges() Changes {
 
 // Update evaluates what was set since the last call, and returns what changed.
 func (s *State) Update(now time.Time) Changes {
-	if len(s.changes.Nodes) > 0 {
-		s.updateFindsFlows()
-	}
 	c := s.changes
 	c.At = now
 	s.updateView(now)
 	s.changes = newChanges()
 	if len(c.Nodes) == 0 {
 		return c
+	}
+	if finds := allFindFlows(s.Members); finds != s.FindsFlows {
+		s.FindsFlows = finds
+		for addr := range s.Holders {
+			if s.PodsOf(addr).Protocols.UDP {
+				c.Addresses[addr] = struct{}{}
+			}
+		}
 	}
 	if c.Subnets = s.updateSubnets(); c.Subnets {
 		clear(s.electorates)

@@ -101,7 +101,7 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 		one := f.among(addr, h)
 		h.asked = askedIn(one)
 		connections.add(addr, one)
-		if s.cluster.ProtocolsAt(addr).UDP {
+		if s.cluster.PodsOf(addr).Protocols.UDP {
 			t.UDP = append(t.UDP, addr)
 			flows.add(addr, f.flowsAmong(addr, h, one))
 		}

@@ -109,7 +109,7 @@ func (s *Planner) IsCurrent(t steering.Table, addrs map[netip.Addr]struct{}, now
 		if !sameSet || !slices.Equal(h.receivers, f.receivers(addr, set)) || h.asked != askedIn(f.among(addr, h)) {
 			return false
 		}
-		if t.HasUDP(addr) != s.cluster.ProtocolsAt(addr).UDP {
+		if t.HasUDP(addr) != s.cluster.PodsOf(addr).Protocols.UDP {
 			return false
 		}
 	}

@@ -86,7 +86,7 @@ type Kernel interface {
 	// Lingering returns the addresses to which this node has connections although it serves no new ones. Like PortUse, it may take long.
 	Lingering(steering.Table) (network.AddressFilter, error)
 	// Flows returns the addresses to which this node has lasting UDP flows. It is fast.
-	Flows() (network.AddressFilter, error)
+	Flows() network.AddressFilter
 	// Flushed reports whether the kernel has lost the rules that forward Services' traffic to pods.
 	Flushed() bool
 	// Unanswered removes the connections from the kernel's table that already had no answer at the last call.

@@ -38,7 +38,6 @@ type kernel struct {
 	findings   steering.Preflight
 	untestable error // of Preflight
 	flows      network.AddressFilter
-	unreadable error         // of Flows
 	podEnds    bool          // a pod with kept connections is ending
 	orphans    int           // the calls of ResetOrphans
 	forgot     bool          // connections without an answer
@@ -47,10 +46,7 @@ type kernel struct {
 	reading    chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
 }
 
-func (k *kernel) Flows() (out network.AddressFilter, err error) {
-	k.change(func() { out, err = k.flows, k.unreadable })
-	return out, err
-}
+func (k *kernel) Flows() network.AddressFilter { return k.flows }
 
 func (k *kernel) Flushed() bool {
 	k.mu.Lock()
@@ -480,14 +476,11 @@ func TestLingeringConnectionsAreReportedUntilTheyEnd(t *testing.T) {
 	})
 }
 
-func TestFlowsAreReportedAlsoWhileAFirewallReloads(t *testing.T) {
+func TestLastingFlowsReachTheSpeaker(t *testing.T) {
 	k := &kernel{flows: network.AddressFilter{1}}
-	s := newServer(k, log.NewNopLogger())
-	want := s.handle(request{Table: &steering.Table{}}, nil).Flows
-	k.flows, k.unreadable = network.AddressFilter{}, errors.New("no such table")
-	if got := s.handle(request{Early: true}, nil); want != (network.AddressFilter{1}) || got.Flows != want || got.Fault.Exists() {
-		t.Errorf("the flows were %v, and then the answer is %+v", want, got)
-	}
+	c := connected(t, k)
+	c.Steer(steering.Table{Self: "n1"})
+	wait.For(t, "the status has the flows", func() bool { return c.Status().Flows == k.flows })
 }
 
 // largeKernel has rules for 100 nodes.

@@ -104,7 +104,6 @@ type server struct {
 	portUse     steering.PortUse
 	lingering   network.AddressFilter // as last read
 	unread      network.AddressFilter // addresses to which connections may linger since then
-	flows       network.AddressFilter // as last read
 	fault       steering.Fault        // of the last request
 	returnFault steering.Fault
 	unapplied   bool  // the kernel has refused the last change, perhaps between two requests
@@ -283,28 +282,19 @@ func (s *server) apply(r request) (answer response, err error) {
 	answer.PortUse = s.portUse
 	if err == nil {
 		answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
-		answer.Flows = s.readFlows()
+		answer.Flows = s.kernel.Flows()
 	}
 	if r.Recount {
 		s.count = reading{}
 	}
 	if r.Count && err == nil {
 		err = s.count.read(connectionsPause, func() (err error) {
-			s.connections, err = s.kernel.Count(s.table, s.flows)
+			s.connections, err = s.kernel.Count(s.table, answer.Flows)
 			return err
 		})
 		answer.Connections = s.connections
 	}
 	return answer, err
-}
-
-// readFlows returns the addresses with lasting UDP flows. If a firewall has just removed the tables, those of the last reading
-// stand until the next renewal restores the rules.
-func (s *server) readFlows() network.AddressFilter {
-	if flows, err := s.kernel.Flows(); err == nil {
-		s.flows = flows
-	}
-	return s.flows
 }
 
 // setTable replaces the Table, and wakes the goroutines whose work it changes.

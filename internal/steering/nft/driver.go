@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/internal/netfilter"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/ruleset"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
@@ -23,9 +24,10 @@ type Driver struct {
 
 	applier netfilter.Applier
 	kernel  rules.Kernel
-	tried   bool            // which expressions the kernel has
-	applied steering.Table  // the last one
-	tables  []ruleset.Table // for applied; nil if the kernel does not have them
+	tried   bool                  // which expressions the kernel has
+	applied steering.Table        // the last one
+	tables  []ruleset.Table       // for applied; nil if the kernel does not have them
+	flows   network.AddressFilter // the last result of Flows
 
 	priorities atomic.Pointer[map[steering.Path]uint32] // for applied; probes read them at any time
 }

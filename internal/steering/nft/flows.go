@@ -12,19 +12,21 @@ import (
 	"heraldlb.io/herald/internal/steering/rules"
 )
 
-// Flows returns the addresses to which the rules have seen lasting UDP flows, and those of AssumeLasting.
-func (d *Driver) Flows() (out network.AddressFilter, err error) {
+// Flows returns the addresses to which the rules have seen lasting UDP flows, and those of AssumeLasting. If a firewall has
+// just removed the tables, the last result stands until they are back.
+func (d *Driver) Flows() (out network.AddressFilter) {
 	for _, family := range familiesOf(d.applied.UDP) {
 		keys, err := netfilter.Keys(ruleset.Table{Family: family, Name: d.name()}, rules.LastingFlows)
 		if err != nil {
-			return out, err
+			return d.flows
 		}
 		for _, key := range keys {
 			addr, _ := netip.AddrFromSlice([]byte(key))
 			out.Add(addr)
 		}
 	}
-	return out, nil
+	d.flows = out
+	return out
 }
 
 // AssumeLasting makes the present UDP flows to some addresses count as lasting, even if they have had only one packet. It can run

@@ -109,9 +109,9 @@ func (c *cluster) servedBy(want, when string, sessions ...udpSession) {
 
 // flows returns the addresses for which a node reports lasting flows.
 func (c *cluster) flows(node string) (out network.AddressFilter) {
-	c.in(node, func() (err error) {
-		out, err = c.drivers[node].Flows()
-		return err
+	c.in(node, func() error {
+		out = c.drivers[node].Flows()
+		return nil
 	})
 	return out
 }
@@ -158,7 +158,8 @@ func TestOnlyFlowsThatGoOnAreReported(t *testing.T) {
 	c.drivers["n1"] = &Driver{Lasting: wholeTest}
 	c.steers()
 	c.expectFlows("after a restart of the container", "n1", vips[0])
-	c.nft("n1", "delete table ip6 herald")
+	c.nft("n1", "delete table ip herald; delete table ip6 herald")
+	c.expectFlows("while a firewall reloads", "n1", vips[0])
 	c.steers()
 	c.expectFlows("after the rules have missed some time", "n1", vips...)
 
