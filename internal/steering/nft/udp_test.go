@@ -33,34 +33,43 @@ func newUDPCluster(t *testing.T) *cluster {
 	c := newCluster(t)
 	c.hasUDP = true
 	for _, n := range c.nodes {
-		h := c.hosts.Host(n)
-		for _, pod := range []netip.Addr{h.IPv4, h.IPv6} {
-			c.serveUDP(n, netip.AddrPortFrom(pod, 8081))
-		}
-		c.nft(n, fmt.Sprintf(`add rule ip pods prerouting ip daddr %s udp dport { 53, 7100 } dnat to %s:8081
-			add rule ip6 pods prerouting ip6 daddr %s udp dport { 53, 7100 } dnat to [%s]:8081`, vips[0], h.IPv4, vips[1], h.IPv6))
+		serveUDP(t, c.hosts, n)
 	}
 	c.owned("n1")
 	c.steers()
 	return c
 }
 
-func (c *cluster) serveUDP(node string, at netip.AddrPort) {
-	var server *net.UDPConn
-	c.in(node, func() (err error) {
-		server, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
-		return err
-	})
-	c.Cleanup(func() { server.Close() })
-	go func() {
-		for data := make([]byte, 1<<16); ; {
-			_, client, err := server.ReadFrom(data)
+// serveUDP runs such a pod on a node, and forwards the ports to it.
+func serveUDP(t testing.TB, hosts *lab.Hosts, node string) {
+	t.Helper()
+	h := hosts.Host(node)
+	forward := fmt.Sprintf(`add rule ip pods prerouting ip daddr %s udp dport { 53, 7100 } dnat to %s:8081
+		add rule ip6 pods prerouting ip6 daddr %s udp dport { 53, 7100 } dnat to [%s]:8081`, vips[0], h.IPv4, vips[1], h.IPv6)
+	err := hosts.InNet(node, func() error {
+		for _, pod := range []netip.Addr{h.IPv4, h.IPv6} {
+			server, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(pod, 8081)))
 			if err != nil {
-				return
+				return err
 			}
-			server.WriteTo([]byte(node), client)
+			t.Cleanup(func() { server.Close() })
+			go answerDatagrams(server, node)
 		}
-	}()
+		return exec.Command("nft", forward).Run()
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func answerDatagrams(server net.PacketConn, node string) {
+	for data := make([]byte, 1<<16); ; {
+		_, client, err := server.ReadFrom(data)
+		if err != nil {
+			return
+		}
+		server.WriteTo([]byte(node), client)
+	}
 }
 
 // udpSession is a UDP flow of the client.
@@ -323,4 +332,47 @@ func TestUDPHasItsOwnServingNodes(t *testing.T) {
 		}
 		c.servedBy(step.udp, fmt.Sprintf("with %+v", step.set), c.sessions(gamePort)...)
 	}
+}
+
+// The firewall of the default route drops replies, so these arrive only by the return path.
+func TestRepliesOfSessionsThatWereSearchedForTakeTheReturnPath(t *testing.T) {
+	c := newTwoNetworks(t)
+	for _, n := range []string{"n1", "n2"} {
+		serveUDP(t, c.Hosts, n)
+		table := c.table(n, steering.Set{})
+		table.UDP, table.FlowSearches = vips, table.Searches
+		c.in(n, func() error {
+			return errors.Join((&Driver{Lasting: wholeTest}).Apply(table), c.returns[n].Apply(table))
+		})
+	}
+	began := map[string][]udpSession{}
+	expect := func(when string) {
+		t.Helper()
+		for want, sessions := range began {
+			for _, s := range sessions {
+				if got, err := s.ask(); got != want {
+					t.Errorf("%s, %q answers for %s, want %s: %v", when, got, s.RemoteAddr(), want, err)
+				}
+			}
+		}
+	}
+	for _, owner := range []string{"n1", "n2", "n1"} {
+		c.owned(owner)
+		for _, addr := range vips {
+			raw, err := c.Dialer(lab.Remote)(t.Context(), "udp", netip.AddrPortFrom(addr, gamePort).String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer raw.Close()
+			began[owner] = append(began[owner], udpSession{raw.(*net.UDPConn), 40})
+		}
+		for _, n := range []string{"n1", "n2"} { // as after five seconds
+			c.run(n, "for set in alive-hops fresh-others4-eth0 fresh-others6-eth0; do nft flush set netdev herald-return $set; done")
+		}
+		expect("the owner is " + owner)
+	}
+
+	c.run("n2", fmt.Sprintf(`nft flush map netdev herald-return hops-others4-eth0; nft flush set netdev herald-return fresh-others4-eth0
+		nft add element netdev herald-return hops-others4-eth0 '{ %s . %s timeout 5m : 0x020000000999 }'`, vips[0], c.Host(lab.Remote).IPv4))
+	expect("n2 remembers an entry node that is dead")
 }

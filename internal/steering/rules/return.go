@@ -160,13 +160,7 @@ func (r returnPath) learn(w Way) []Rule {
 	rules = append(rules, r.ifPreflight(Accept)...)
 	rules = append(rules, r.learnSegmentSize(w)...)
 	for _, inSearch := range searching {
-		// This node may have received the packet from a client before. If other nodes then replaced the hop, answers would go in a circle.
-		for _, each := range r.ways {
-			for _, f := range []flows{tcp, others} {
-				known := slices.Concat(f.only.Statements, finds(f.request, r.hops(f, each), RawDestinationMAC, w))
-				rules = append(rules, NewRule(inSearch).Then(known...).Then(Accept).Because("in a search, and its hop is known"))
-			}
-		}
+		rules = append(rules, r.keepHop(NewRule(inSearch), w)...)
 	}
 	withHop := func(f flows) Concat { return append(slices.Clone(f.request), RawSourceMAC) }
 	fresh := func(f flows) string {
@@ -187,6 +181,21 @@ func (r returnPath) learn(w Way) []Rule {
 		rules = append(rules, NewRule(InPrefix{Field: r.source, Prefix: subnet}, Accept).Because("from a client on the link"))
 	}
 	return append(rules, NewRule(r.replace(r.destination, r.router, w, hopTime)...))
+}
+
+// keepHop returns the rules that leave the hop of a packet in a search as it is. This node may have received the packet from a client
+// before. If other nodes then replaced the hop, answers would go in a circle. Only TCP has another way if its hop is dead.
+func (r returnPath) keepHop(inSearch Rule, w Way) (rules []Rule) {
+	tcp, others := r.flows()
+	restore := Assign{Field: RawDestinationMAC, To: Raw(w.MAC[:]...)}
+	for _, each := range r.ways {
+		known := inSearch.Then(finds(tcp.request, r.hops(tcp, each), RawDestinationMAC, w)...)
+		alive := inSearch.Then(others.only.Statements...).Then(addressTo(others.request, r.hops(others, each)), In(RawDestinationMAC, r.alive()))
+		rules = append(rules,
+			known.Then(Accept).Because("in a search, and its hop is known"),
+			alive.Then(restore, Accept).Because("in a search, and its hop is alive"))
+	}
+	return append(rules, inSearch.Then(restore))
 }
 
 // subnets returns those of a way, each once.
