@@ -35,6 +35,8 @@ func TestKernel(t *testing.T) {
 	}
 	t.Run("modules that do not load by themselves", loadModulesByHand) // first, because the others load them
 	t.Run("kube-proxy in mode IPVS", useIPVS)
+	t.Run("UDP in mode IPVS", func(t *testing.T) { keepUDPSessions(t, "ipvs") })
+	t.Run("UDP in mode iptables", func(t *testing.T) { keepUDPSessions(t, "iptables") })
 	t.Run("a VLAN on a bond", useVLANOnBond)
 }
 

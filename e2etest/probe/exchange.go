@@ -67,12 +67,19 @@ func Hello(c net.Conn) (app.Answer, error) {
 
 // Datagram uses the application's UDP echo. Each attempt has its own socket and so its own flow: connection tracking
 // may still forward an old flow when new ones fail.
-func Datagram(c net.Conn) (app.Answer, error) {
-	payload := strconv.AppendInt(nil, time.Now().UnixNano(), 36)
+func Datagram(c net.Conn) (app.Answer, error) { return datagram(c, 0) }
+
+// DatagramOf is Datagram with a payload of some size in bytes. The answer is about 150 bytes longer.
+func DatagramOf(size int) Exchange {
+	return func(c net.Conn) (app.Answer, error) { return datagram(c, size) }
+}
+
+func datagram(c net.Conn, size int) (app.Answer, error) {
+	payload := fmt.Appendf(nil, "%*s", size, strconv.FormatInt(time.Now().UnixNano(), 36))
 	if _, err := c.Write(payload); err != nil {
 		return app.Answer{}, err
 	}
-	buffer := make([]byte, 2048)
+	buffer := make([]byte, size+2048)
 	for {
 		n, err := c.Read(buffer)
 		if err != nil {
