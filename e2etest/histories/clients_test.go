@@ -16,8 +16,11 @@ import (
 	"heraldlb.io/herald/e2etest/probe"
 )
 
-// opened are the connections that each client opens to each address before each event.
-var opened = []plan.Use{plan.Idle, plan.Idle, plan.Idle, plan.Busy, plan.HalfClosed, plan.Silent}
+// opened are the connections that each client opens to each address before each event, as far as its Service has such clients.
+var opened = []kind{
+	tcp(plan.Idle), tcp(plan.Idle), tcp(plan.Idle), tcp(plan.Busy), tcp(plan.HalfClosed), tcp(plan.Silent),
+	udp(plan.Idle), udp(plan.Idle), udp(plan.Idle), udp(plan.Busy),
+}
 
 const (
 	// reusedPorts is the number of source ports that each client uses again and again for each address.
@@ -40,6 +43,13 @@ type target struct {
 }
 
 func (t target) String() string { return fmt.Sprintf("%s to %s", t.from, t.addr) }
+
+// among returns those of some kinds of connection that the client opens to the address.
+func (t target) among(kinds ...kind) []kind {
+	return slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool {
+		return k.network == "udp" && t.service.TCPOnly || k == udp(plan.Busy) && t.service.NoFlow
+	})
+}
 
 // clients are a host on the LAN, one behind the router, the caller, and with egress the pods.
 type clients struct {
@@ -74,16 +84,11 @@ func (cs *clients) addTarget(s plan.Service, from string, addr netip.Addr) {
 	for range reusedPorts {
 		t.reused = append(t.reused, cs.nextPort())
 	}
-	t.flow = cs.newFlow(t)
-	cs.targets = append(cs.targets, t)
-}
-
-// newFlow returns a UDP socket for a target. It is closed at the end of the history.
-func (cs *clients) newFlow(t target) net.Conn {
-	flow, err := cs.lab.Dialer(t.from)(cs.Context(), "udp", netip.AddrPortFrom(t.addr, app.EchoPort).String())
+	flow, err := cs.lab.Dialer(from)(cs.Context(), "udp", netip.AddrPortFrom(addr, app.EchoPort).String())
 	cs.check(err)
 	cs.Cleanup(func() { flow.Close() })
-	return flow
+	t.flow = flow
+	cs.targets = append(cs.targets, t)
 }
 
 func (cs *clients) nextPort() uint16 {
@@ -105,12 +110,12 @@ func (cs *clients) connect(state plan.State) error {
 
 	var opening group
 	for _, t := range cs.targets {
-		for _, use := range opened {
+		for _, k := range t.among(opened...) {
 			port := cs.nextPort()
-			opening.run(func() error { return cs.hold(t, use, port) })
+			opening.run(func() error { return cs.hold(t, k, port) })
 		}
 		for _, port := range t.reused {
-			opening.run(func() error { return cs.hold(t, plan.ReusedPort, port) })
+			opening.run(func() error { return cs.hold(t, tcp(plan.ReusedPort), port) })
 		}
 	}
 	cs.fromPods(state, &opening, cs.add)
@@ -119,8 +124,8 @@ func (cs *clients) connect(state plan.State) error {
 }
 
 // hold opens a connection to a target and keeps it.
-func (cs *clients) hold(t target, use plan.Use, port uint16) error {
-	c, err := cs.openTo(t, use, port)
+func (cs *clients) hold(t target, k kind, port uint16) error {
+	c, err := cs.openTo(t, k, port)
 	if err == nil {
 		cs.add(c)
 	}
@@ -128,17 +133,18 @@ func (cs *clients) hold(t target, use plan.Use, port uint16) error {
 }
 
 // openTo opens a connection to a target, and finds out which nodes it depends on.
-func (cs *clients) openTo(t target, use plan.Use, port uint16) (*connection, error) {
+func (cs *clients) openTo(t target, k kind, port uint16) (*connection, error) {
 	cs.mu.Lock()
 	cs.dialed[port] = t.addr
 	cs.mu.Unlock()
-	c, answer, err := open(cs.Context(), cs.lab.DialerFrom(t.from, port), netip.AddrPortFrom(t.addr, cs.serverPort(t, use)), use)
+	to := netip.AddrPortFrom(t.addr, cs.serverPort(t, k))
+	c, answer, err := open(cs.Context(), cs.lab.DialerFrom(t.from, port), to, k)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t, err)
 	}
 	c.Service, c.PodNode, c.Node = t.service, answer.Node, cs.servingNode(t.service, answer)
-	c.pod, c.Forwarded = answer.Pod, cs.Forwards && t.from == lab.Remote
-	c.port, c.name = port, fmt.Sprintf("%s from port %d", t, port)
+	c.pod, c.Forwarded = answer.Pod, cs.forwards(t, k)
+	c.port, c.name = port, fmt.Sprintf("%s from %s port %d", t, k.network, port)
 	return c, nil
 }
 
@@ -150,11 +156,16 @@ func (cs *clients) servingNode(s plan.Service, answer app.Answer) string {
 	return answer.Node
 }
 
-func (cs *clients) serverPort(t target, use plan.Use) uint16 {
+// forwards reports whether the switch rewrites packets of a client.
+func (cs *clients) forwards(t target, k kind) bool {
+	return cs.Forwards && t.from == lab.Remote && k.network == "tcp"
+}
+
+func (cs *clients) serverPort(t target, k kind) uint16 {
 	switch {
-	case use.Streams():
+	case k.use.Streams():
 		return app.StreamPort
-	case cs.Forwards && t.from == lab.Remote:
+	case cs.forwards(t, k):
 		return forwardedPort
 	}
 	return app.EchoPort
@@ -178,7 +189,7 @@ func (cs *clients) fromPods(state plan.State, opening *group, use func(*connecti
 		for _, to := range []netip.Addr{server.IPv4, server.IPv6} {
 			opening.run(func() error {
 				name := fmt.Sprintf("the pod on %s to %s", node, to)
-				c, _, err := open(cs.Context(), dial, netip.AddrPortFrom(to, app.EchoPort), plan.Outgoing)
+				c, _, err := open(cs.Context(), dial, netip.AddrPortFrom(to, app.EchoPort), tcp(plan.Outgoing))
 				if err != nil {
 					return fmt.Errorf("%s: %w", name, err)
 				}
@@ -205,7 +216,7 @@ func (cs *clients) fromCaller(state plan.State, opening *group) {
 			name := fmt.Sprintf("the caller on %s to %s", cs.Caller, to)
 			for _, use := range []plan.Use{plan.Idle, plan.Idle, plan.Busy} {
 				opening.run(func() error {
-					c, answer, err := open(cs.Context(), dial, netip.AddrPortFrom(to, app.EchoPort), use)
+					c, answer, err := open(cs.Context(), dial, netip.AddrPortFrom(to, app.EchoPort), tcp(use))
 					if err == nil {
 						c.Service, c.Inside, c.Node, c.PodNode = s.Service, true, cs.Caller, answer.Node
 						c.name, c.pod = name, answer.Pod
@@ -235,7 +246,9 @@ func (cs *clients) keepBusy() (stop func()) {
 			if t.service.HasFlow() {
 				t.flow.Write([]byte("anybody there?")) // it fails while the address is unreachable
 			}
-			running.Go(func() { cs.hold(t, plan.Fresh, cs.nextPort()) })
+			for _, k := range t.among(tcp(plan.Fresh), udp(plan.Fresh)) {
+				running.Go(func() { cs.hold(t, k, cs.nextPort()) })
+			}
 			if err := cs.lab.InNet(t.from, func() error { return probe.StrayACK(t.addr, cs.nextPort(), app.HTTPPort) }); err != nil {
 				cs.Errorf("stray ACK from %s: %v", t, err)
 			}

@@ -25,14 +25,15 @@ const (
 	answerTime = 5 * time.Second
 )
 
-// judgeConnections finds connections that end worse than they would without the steering container, or than it promises. It
-// first waits for the cluster to settle, which new connections show.
+// judgeConnections finds TCP connections and UDP sessions that end worse than they would without the steering container, or
+// than it promises. It first waits for the cluster to settle, which new connections show.
 func (p *player) judgeConnections(step plan.Step) {
 	began := time.Now()
 	var served map[plan.Service]time.Time
 	if step.After.Serves() {
 		served = p.waitUntilServed(step)
 	}
+	p.clients.release((*connection).hasExpired)
 	outcomes := p.outcomes(step, served, began)
 	p.clients.updateEntries()
 

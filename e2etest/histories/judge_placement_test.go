@@ -2,6 +2,7 @@ package histories
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"heraldlb.io/herald/e2etest/histories/plan"
@@ -42,9 +43,10 @@ func (p *player) excusePlacement(step plan.Step, t target) bool {
 
 func (p *player) tryPlacement(step plan.Step, t target) error {
 	var connections group
-	for range 2 * attempts {
+	// With AllNodes, all UDP sessions of a client have the same node.
+	for _, k := range t.among(append(slices.Repeat([]kind{tcp(plan.Fresh)}, 2*attempts), udp(plan.Fresh))...) {
 		connections.run(func() error {
-			c, err := p.clients.openTo(t, plan.Fresh, p.clients.nextPort())
+			c, err := p.clients.openTo(t, k, p.clients.nextPort())
 			if err != nil {
 				return err
 			}

@@ -1,7 +1,7 @@
 // Package histories asks whether the steering container makes a cluster worse than it is without it.
 //
 // A seed chooses a cluster and a history of events (package plan). The test plays it on a light lab while clients use the
-// Services, and after each event six judges look at the result: connections, sessions, placement, truth, quiet and neighbors.
+// Services, and after each event six judges look at the result: connections, affinity, placement, truth, quiet and neighbors.
 // Each history is also played without the container. If it fails there, a judge asks too much, or the fault has nothing
 // to do with the container.
 //

@@ -18,17 +18,17 @@ import (
 type symptom string
 
 const (
-	hangs       symptom = "connections hang"
-	reset       symptom = "connections are reset"
-	corrupted   symptom = "connections deliver wrong data"
-	sessionLost symptom = "sessions are lost"
-	notServed   symptom = "new connections fail"
-	farFromPod  symptom = "connections depend on a further node"
-	falseAlarm  symptom = "false alarm"
-	unreported  symptom = "a failure is not reported"
-	noisy       symptom = "the idle cluster is not quiet"
-	notListed   symptom = "nft cannot list the rules"
-	notLoaded   symptom = "nft cannot load its own listing"
+	hangs        symptom = "connections hang"
+	reset        symptom = "connections are reset"
+	corrupted    symptom = "connections deliver wrong data"
+	affinityLost symptom = "clients lose their affinity"
+	notServed    symptom = "new connections fail"
+	farFromPod   symptom = "connections depend on a further node"
+	falseAlarm   symptom = "false alarm"
+	unreported   symptom = "a failure is not reported"
+	noisy        symptom = "the idle cluster is not quiet"
+	notListed    symptom = "nft cannot list the rules"
+	notLoaded    symptom = "nft cannot load its own listing"
 )
 
 // violation is what a judge has found.
@@ -90,7 +90,7 @@ func (p *player) playStep(step plan.Step, last bool) {
 		p.frozenAt = time.Now()
 	}
 	step.SinceFreeze = time.Since(p.frozenAt)
-	sessions := p.clients.beginSessions(step)
+	affinities := p.clients.beginAffinities(step)
 	if step.Missed {
 		p.performMissed(step)
 	}
@@ -102,7 +102,7 @@ func (p *player) playStep(step plan.Step, last bool) {
 	p.judgeConnections(step)
 	p.judgePlacement(step)
 	stop()
-	p.judgeSessions(step, sessions)
+	p.judgeAffinity(step, affinities)
 	idle := glance
 	if last { // no later event would show what the speakers' next attempts cause
 		idle = round

@@ -43,7 +43,7 @@ const switchRules = `table bridge histories {
 		type filter hook prerouting priority -300
 		counter name frames
 		tcp flags & rst == rst counter name resets
-		iifname { %[1]q, %[2]q } tcp dport { %[3]d, %[4]d, %[5]d } add @entries { tcp sport . ether daddr }
+		iifname { %[1]q, %[2]q } meta l4proto { tcp, udp } th dport { %[3]d, %[4]d, %[5]d } add @entries { th sport . ether daddr }
 		meta l4proto { tcp, udp } th sport { 80, %[3]d, %[4]d } goto limited
 		meta l4proto { tcp, udp } th dport { 80, %[3]d, %[4]d } goto limited
 	}

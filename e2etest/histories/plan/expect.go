@@ -11,7 +11,7 @@ type Outcome int
 const (
 	Corrupted Outcome = iota // it has delivered other data than was sent
 	Hangs                    // the client waits, and learns nothing
-	Reset                    // the client has learned that it has ended
+	Reset                    // the client has learned that it has ended; a UDP session has another pod or source
 	Alive
 )
 
@@ -33,10 +33,11 @@ const (
 // Streams reports whether the server sends all the time, and the client does not.
 func (u Use) Streams() bool { return u == HalfClosed || u == Silent }
 
-// Connection is what was observed of a TCP connection.
+// Connection is what was observed of a TCP connection or a UDP session.
 type Connection struct {
 	Service Service
 	Use     Use
+	UDP     bool
 	// Node is the node that serves it: the one whose kube-proxy chose the pod. PodNode is the node of the pod.
 	Node, PodNode string
 	// Entries are all nodes to which the network has sent packets of the client. Without the container, a connection
@@ -84,9 +85,16 @@ func (s Step) promisedInside(c Connection) Outcome {
 	return Alive
 }
 
-// ends reports whether the step takes the pod of a connection away, or one of its two nodes.
+// ends reports whether the step takes the pod of a connection away, or one of its two nodes. kube-proxy also ends
+// the UDP sessions of a pod that is not ready.
 func (s Step) ends(c Connection) bool {
-	return s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode)
+	return s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) || c.UDP && s.mayBeUnready(c)
+}
+
+// mayBeUnready reports whether the pod of a connection can stop being ready although it goes on running.
+func (s Step) mayBeUnready(c Connection) bool {
+	silencesNode := func(e Event) bool { return e.on(c.PodNode) && (e.brief() || e.Kind == Freeze && e.Process == Kubelet) }
+	return c.OldPod || slices.ContainsFunc(s.events(), silencesNode)
 }
 
 // keepsEntry reports whether all packets of a connection take the same way, so that it survives without a search.
@@ -122,12 +130,8 @@ func (s Step) FollowsPods(svc Service) bool {
 	if svc.Local || !steers || !slices.ContainsFunc(s.After.Pods, inService) {
 		return false
 	}
-	if svc.AllNodes {
-		return !svc.Affinity
-	}
-	survivesMove := svc.TCPOnly && !svc.Affinity
 	replacesOnlyPod := s.Kind == MovePod && len(s.Before.Pods) == 1 && len(s.Before.Faults) == 0
-	return !s.cluster.BGP && (survivesMove || replacesOnlyPod)
+	return svc.AllNodes || !s.cluster.BGP && (!svc.Affinity || replacesOnlyPod)
 }
 
 // IsNear reports whether a node with a pod serves a connection. With PreferSameNode, it must be that of its own pod.
@@ -142,7 +146,7 @@ func (s Step) Tells(c Connection) bool {
 	outside := c.Use != Outgoing && !c.Inside
 	way := append([]string{c.Node, c.PodNode}, c.Entries...)
 	hindered := s.Before.Frozen(APIServer) || slices.ContainsFunc(way, s.Before.runsWithFault)
-	return stopsInOrder && s.Before.Container && !hindered && c.Use != Fresh && outside
+	return stopsInOrder && s.Before.Container && !hindered && c.Use != Fresh && !c.UDP && outside
 }
 
 // events returns the event of the step, and the faults that were in force when it happened.

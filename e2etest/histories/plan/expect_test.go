@@ -19,6 +19,10 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 	old, forwarded := local(Busy, "n1"), local(Busy, "n1", "n2")
 	forwardedToOther := cluster(Busy, "n3", "n1", "n3", "n2")
 	old.OldPod, forwarded.Forwarded, forwardedToOther.Forwarded = true, true, true
+	udp := func(c Connection) Connection {
+		c.UDP = true
+		return c
+	}
 	for _, tc := range []struct {
 		name          string
 		events        []Event // the last one is judged
@@ -65,6 +69,9 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"it could stay, and the switch rewrites it", []Event{on(Cordon, "n3")}, forwardedToOther, Reset, Alive},
 		{"it opens after a move that the router has missed", []Event{missed}, cluster(Busy, "n3", "n1", "n3", "n2"), Reset, Alive},
 		{"it opens after such a move, and the switch rewrites it", []Event{missed}, forwardedToOther, Reset, Reset},
+		{"it is UDP, and the address moves", []Event{move}, udp(local(Busy, "n1", "n2")), Reset, Alive},
+		{"it is UDP, and its node dies", []Event{on(PowerFailure, "n1")}, udp(local(Busy, "n1", "n2")), Reset, Reset},
+		{"it is UDP, and its pod terminates", []Event{{Kind: Rollout}}, udp(old), Reset, Reset},
 	} {
 		for container, want := range map[bool]Outcome{false: tc.without, true: tc.with} {
 			steps := History{Start: State{Container: container, Pods: []string{"n1", "n2"}}, Events: tc.events}.Steps()

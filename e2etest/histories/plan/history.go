@@ -47,7 +47,7 @@ type Service struct {
 	SameNode   bool // trafficDistribution is PreferSameNode
 	Affinity   bool // sessionAffinity is ClientIP
 	TCPOnly    bool // it has no UDP port
-	NoFlow     bool // its clients have only young UDP sessions, and no lasting flow
+	NoFlow     bool // its UDP sessions are idle, and no flow lasts for the whole history
 	IPv4, IPv6 bool
 	Egress     bool   // the pods connect to the outside with its addresses
 	Owner      string // of its addresses at the start; empty with BGP

@@ -23,7 +23,7 @@ var recorded = map[uint64]History{
 			{Kind: Freeze, Process: Speaker, Nodes: []string{"n1", "n2"}, Ends: true},
 		},
 	},
-	// The owner loses its pod. Only the address without sessions may follow, and n1 keeps connections to a pod that then pauses.
+	// The owner loses its pod. Only the addresses without affinity may follow, and n1 keeps connections to a pod that then pauses.
 	900001: {
 		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, Caller: "n1", Services: []Service{
 			{Name: "tcp", TCPOnly: true, IPv4: true, Owner: "n1"},
