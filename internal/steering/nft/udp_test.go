@@ -19,6 +19,7 @@ import (
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/ruleset"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
 	"heraldlb.io/herald/internal/steering/preflight"
@@ -370,6 +371,8 @@ func TestRepliesOfSessionsThatWereSearchedForTakeTheReturnPath(t *testing.T) {
 			c.run(n, "for set in alive-hops fresh-others4-eth0 fresh-others6-eth0; do nft flush set netdev herald-return $set; done")
 		}
 		expect("the owner is " + owner)
+		router := ruleset.Raw(c.Host(lab.Router).MAC...) // with the other node as its hop, replies would take a detour
+		c.run(owner, fmt.Sprintf("nft list map netdev herald-return hops-others4-eth0 | grep %s", router))
 	}
 
 	c.run("n2", fmt.Sprintf(`nft flush map netdev herald-return hops-others4-eth0; nft flush set netdev herald-return fresh-others4-eth0
