@@ -16,7 +16,8 @@ func (s search) pings() []Rule {
 	if s.version == six {
 		request = Is(ICMPv6Type, EchoRequestV6)
 	}
-	answered := s.chain("ping", func() (rules []Rule) {
+	answered := s.chain("ping", func() []Rule {
+		rules := []Rule{s.until(deadlineChain)}
 		for _, fromOutside := range s.entries() {
 			rules = append(rules, NewRule(fromOutside, IsNot(DestinationType, Local), Drop).Because("the speaker answers"))
 		}
