@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"heraldlb.io/herald/internal/tools/compile"
 	"heraldlb.io/herald/internal/tools/oci/gobuild"
 )
 
@@ -93,6 +94,25 @@ func (c Cache) Earlier(ctx context.Context, root, commit string) (Earlier, error
 	e.Steering = filepath.Join(dir, steeringName)
 	e.Images, err = filepath.Glob(filepath.Join(dir, "*.tar"))
 	return e, err
+}
+
+// EarlierPrograms returns the directory with the controller and the speaker of a commit, for a light lab. It builds them like
+// Earlier.
+func (c Cache) EarlierPrograms(ctx context.Context, root, commit string) (string, error) {
+	label := "Herald's programs at " + commit[:12]
+	return c.once(ctx, label, "herald-programs-v1-"+commit[:12]+"-"+runtime.GOARCH, func(dir string) error {
+		src := filepath.Join(dir, "src")
+		if err := os.Mkdir(src, 0o755); err != nil {
+			return err
+		}
+		defer os.RemoveAll(src)
+		if err := CheckOut(ctx, root, commit, src); err != nil {
+			return err
+		}
+		flags := append(slices.Clone(gobuild.Flags), "-buildvcs=false", "-tags=grpcnotrace", "-ldflags=-s -w")
+		return compile.Build{What: label, Dir: src, Env: environment, Flags: flags, Out: dir + "/",
+			Packages: []string{"./controller", "./speaker"}, Progress: c.Progress}.Run(ctx)
+	})
 }
 
 // FileAt returns a file at a commit from the history of the checkout in root, or fs.ErrNotExist.
