@@ -32,6 +32,11 @@ bench-steering: build ## measure what steering costs in new connections per seco
 	@mkdir -p dist
 	$(GO) test -run '^$$' -bench '^BenchmarkSteering$$' -benchtime 1x -timeout 1h ./e2etest/bench -rounds 50 | tee dist/bench-steering.txt
 
+.PHONY: bench-dns
+bench-dns: build ## measure what steering costs in DNS queries per second, and in lost ones (root; three minutes)
+	@mkdir -p dist
+	$(GO) test -run '^$$' -bench '^BenchmarkDNS$$' -benchtime 1x -timeout 30m -v ./e2etest/protocols | tee dist/bench-dns.txt
+
 .PHONY: bench-reboots
 bench-reboots: build images-host ## count the connections that reboots end, compared with the last build and MetalLB (root; half an hour)
 	$(GO) test -run '^$$' -bench '^BenchmarkReboots$$/$(CASES)' -benchtime 1x -timeout 2h ./e2etest/bench | tee dist/bench-reboots.txt

@@ -2,7 +2,7 @@
 
 # The build tag long selects the long form of tests (e2etest/long).
 LONG := -tags=grpcnotrace,long
-LONG_TARGETS := long-stages long-fuzz long-histories long-measurements lifecycle docs migration conformance kubeadm plugins kernels simulation
+LONG_TARGETS := long-stages long-fuzz long-histories long-measurements lifecycle docs migration conformance protocols kubeadm plugins kernels simulation
 
 .PHONY: test-long long-stages long-fuzz long-histories long-measurements situations-serial
 test-long: prepare/check $(LONG_TARGETS) ## run the tests that are too long for CI (root; hours)
@@ -61,7 +61,7 @@ FUZZTIME ?= 3s
 fuzz: ## run each fuzz target for FUZZTIME
 	@FUZZTIME=$(FUZZTIME) .ci/fuzz
 
-.PHONY: lifecycle docs migration conformance kubeadm plugins
+.PHONY: lifecycle docs migration conformance protocols kubeadm plugins
 lifecycle: images-host ## test installation, upgrade and removal, by manifest and chart (root)
 	$(GO) test -count=1 -timeout 2h -v ./e2etest/lifecycle
 
@@ -73,6 +73,9 @@ migration: images-host ## test the migration from MetalLB with active clients (r
 
 conformance: images-host ## run Kubernetes' own tests for Services of type LoadBalancer, by ARP and BGP (root; builds them)
 	$(GO) test -count=1 -timeout 60m -v ./e2etest/conformance
+
+protocols: build ## hold sessions of real servers and clients through an upgrade, a move, a cordon and a join (root; fetches them)
+	$(GO) test -count=1 -timeout 30m -v ./e2etest/protocols
 
 kubeadm: images-host ## test the page about the control plane with kubeadm (root; builds it)
 	$(GO) test -count=1 -timeout 60m -v ./e2etest/kubeadm
