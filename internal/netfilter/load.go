@@ -1,6 +1,7 @@
 package netfilter
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -44,6 +45,8 @@ func fieldsOf(expression ruleset.Expression) []*ruleset.Field {
 		return e
 	case ruleset.Masked:
 		return fieldsOf(e.Field)
+	case ruleset.Inverted:
+		return fieldsOf(e.Field)
 	case ruleset.Hash:
 		return e.Of
 	case ruleset.Mapped:
@@ -72,6 +75,11 @@ func (c *compiler) loadInto(register uint32, expression ruleset.Expression) (tak
 	case ruleset.Masked:
 		taken = c.loadInto(register, e.Field)
 		c.emit(mask(register, e.Mask.Bytes))
+		return taken
+	case ruleset.Inverted:
+		taken = c.loadInto(register, e.Field)
+		ones := bytes.Repeat([]byte{0xff}, int(e.Field.Type.Size))
+		c.emit(&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: e.Field.Type.Size, Mask: ones, Xor: ones})
 		return taken
 	case ruleset.Hash:
 		length := 4 * c.loadInto(register, e.Of)

@@ -1,6 +1,10 @@
 package ruleset
 
-import "fmt"
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+)
 
 // Expression is something that a statement computes: a *Field, a Value, or one of the types in this file.
 type Expression interface {
@@ -8,13 +12,14 @@ type Expression interface {
 	expression()
 }
 
-func (*Field) expression() {}
-func (Value) expression()  {}
-func (Concat) expression() {}
-func (Masked) expression() {}
-func (Hash) expression()   {}
-func (Random) expression() {}
-func (Mapped) expression() {}
+func (*Field) expression()   {}
+func (Value) expression()    {}
+func (Concat) expression()   {}
+func (Masked) expression()   {}
+func (Inverted) expression() {}
+func (Hash) expression()     {}
+func (Random) expression()   {}
+func (Mapped) expression()   {}
 
 // Concat is a key of several fields.
 type Concat []*Field
@@ -28,6 +33,14 @@ type Masked struct {
 }
 
 func (m Masked) String() string { return fmt.Sprintf("%s & %s", m.Field, m.Mask) }
+
+// Inverted is an address with each bit inverted.
+type Inverted struct{ Field *Field }
+
+func (i Inverted) String() string {
+	ones, _ := netip.AddrFromSlice(bytes.Repeat([]byte{0xff}, int(i.Field.Type.Size)))
+	return fmt.Sprintf("%s ^ %s", i.Field, ones)
+}
 
 // Hash is a Number below Modulus that depends only on some fields.
 type Hash struct {

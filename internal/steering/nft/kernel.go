@@ -3,6 +3,7 @@ package nft
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -63,11 +64,14 @@ func unmet(r rules.Requirement) string {
 	return fmt.Sprintf("the kernel module %s is not loaded (option %s)", r.Module, r.Option)
 }
 
-// withSettings adds to k what can change: the timeouts of connections, the interfaces of the links and of the default routes, and
-// their filters.
+// withSettings adds to k what can change: the timeouts of connections, IPVS, the interfaces of the links and of the default routes,
+// and their filters.
 func withSettings(k rules.Kernel, t steering.Table) (rules.Kernel, error) {
 	k.Timeouts, k.FlowTimeouts = conntrack.Timeouts(), conntrack.FlowTimeouts()
 	k.Interfaces, k.Uplinks = map[string]int{}, netmon.AllUplinks()
+	if _, err := os.Stat("/proc/net/ip_vs"); err == nil { // the module is rarely removed, and the rules for it do no harm
+		k.IPVS = true
+	}
 	names := slices.Concat(k.Uplinks, t.Return.Interfaces)
 	for _, l := range t.Links {
 		names = append(names, l.Interface)

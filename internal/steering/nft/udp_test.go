@@ -379,3 +379,19 @@ func TestRepliesOfSessionsThatWereSearchedForTakeTheReturnPath(t *testing.T) {
 		nft add element netdev herald-return hops-others4-eth0 '{ %s . %s timeout 5m : 0x020000000999 }'`, vips[0], c.Host(lab.Remote).IPv4))
 	expect("n2 remembers an entry node that is dead")
 }
+
+// A rule at the priority of IPVS stands for it. The tests on other kernels have the real one.
+func TestIPVSDoesNotTakeThePacketsOfASearch(t *testing.T) {
+	c := newUDPCluster(t)
+	for _, n := range c.nodes {
+		c.drivers[n].kernel.IPVS = true
+		c.nft(n, fmt.Sprintf(`table inet ipvs { chain out { type filter hook output priority -98
+			ip daddr %s drop; ip6 daddr %s drop; }; }`, vips[0], vips[1]))
+	}
+	c.steers()
+	sessions, conns := c.sessions(gamePort), c.connect(4)
+	c.servedBy("n1", "at first", sessions...)
+	c.owned("n3")
+	c.servedBy("n1", "after a move", sessions...)
+	c.alive("after a move", conns)
+}

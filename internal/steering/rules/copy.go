@@ -58,3 +58,21 @@ func (s steer) restoreFlags() Rule {
 		Is(IPFragment, Uint16(dontFragment)), Assign{Field: IPFragment, To: Uint16(0)},
 	).Because("as before it was copied")
 }
+
+// IPVS sees the packets that a node sends at these priorities of the hook Output.
+const firstOfIPVS, lastOfIPVS = -99, -98
+
+// hideFromIPVS adds the chains that give copies another destination while they pass IPVS. It would take each copy of a datagram or
+// a SYN for the first packet of a client on this node, and send it to a pod.
+func (s search) hideFromIPVS() {
+	if !s.kernel.IPVS {
+		return
+	}
+	const block = fragmentable - priorities
+	isCopy := Is(Masked{Field: Priority, Mask: Class(block)}, Class(firstPriority(s.node.name)))
+	invert := func() []Rule {
+		return []Rule{NewRule(isCopy, Assign{Field: s.destination, To: Inverted{Field: s.destination}})}
+	}
+	s.hook("before-ipvs", Hook{Type: Filter, At: Output, Priority: firstOfIPVS - 2}, invert) // -100 is that of NAT
+	s.hook("after-ipvs", Hook{Type: Filter, At: Output, Priority: lastOfIPVS + 1}, invert)
+}

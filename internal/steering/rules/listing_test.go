@@ -93,11 +93,13 @@ func examples() map[string][]ruleset.Table {
 	own := map[netip.Addr]netip.Addr{vip4: netip.MustParseAddr("192.0.2.11"), vip6: netip.MustParseAddr("2001:db8:1::11")}
 	onlyHolder, withoutRules := threeNodes(), threeNodes()
 	onlyHolder.Searches = nil
+	withIPVS := kernel
+	withIPVS.IPVS = true
 	withoutRules.Links[0].Peers[1].NoRelay = true
 	return map[string][]ruleset.Table{
 		"entry-node":    Steering("herald", threeNodes(), kernel, deadline),
 		"only-holder":   Steering("herald", onlyHolder, kernel, deadline),
-		"udp":           Steering("herald", withUDP(), kernel, deadline),
+		"udp":           Steering("herald", withUDP(), withIPVS, deadline),
 		"all-nodes":     Steering("herald", allNodes(), kernel, deadline),
 		"egress":        Steering("herald", withEgress(), kernel, deadline),
 		"return-path":   {ReturnPath(withoutRules, ways, deadline)},

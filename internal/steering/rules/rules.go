@@ -29,6 +29,8 @@ type Kernel struct {
 	// TEE means that only iptables' target can copy packets. NoRandom means that rules have no random numbers. NoForward means
 	// that they can only send a copy of a frame. NoFIB means that they cannot look up routes.
 	TEE, NoRandom, NoForward, NoFIB bool
+	// IPVS means that the kernel has loaded this module.
+	IPVS bool
 	// Timeouts are those for which a packet can renew the entry of a TCP connection, sorted. They are empty if one is unknown.
 	Timeouts []time.Duration
 	// FlowTimeouts are those of UDP.

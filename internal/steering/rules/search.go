@@ -88,6 +88,7 @@ func (n node) addSearch(b *builder, v version) {
 		s.addEntry()
 	}
 	s.addProbes()
+	s.hideFromIPVS()
 	s.changed() // it keeps its elements while the node does not search
 }
 
