@@ -27,13 +27,13 @@ func keepUDPSessions(t *testing.T, mode string) {
 	sessions := c.beginSessions()
 	c.moveTo("n3")
 	c.areKept(sessions)
-	c.answersPing()
 
 	t.Log("they survive a move to the node of the pod, and so do those through n3")
 	sessions = append(sessions, c.beginSessions()...)
 	c.moveTo("n2")
 	c.areKept(sessions)
 	c.isHealthy()
+	c.answersPing()
 }
 
 // session is a UDP flow, with the first answer of its pod.
