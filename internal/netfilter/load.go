@@ -122,8 +122,7 @@ func (c *compiler) read(register uint32, f *ruleset.Field) {
 	case ruleset.Route:
 		c.emit(&expr.Rt{Key: expr.RtKey(f.Key), Register: register})
 	case ruleset.FIB:
-		isRoute := f == ruleset.RouteBack
-		c.emit(&expr.Fib{Register: register, FlagDADDR: true, FlagIIF: isRoute, ResultOIF: isRoute, ResultADDRTYPE: !isRoute})
+		c.emit(&expr.Fib{Register: register, ResultOIF: true, FlagDADDR: true, FlagIIF: true})
 	default:
 		c.emit(&expr.Payload{Base: expr.PayloadBase(f.Source), Offset: f.Key, Len: f.Type.Size, DestRegister: register})
 	}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-kit/log"
@@ -21,6 +22,7 @@ type Responder struct {
 	logger   log.Logger
 	requests *prometheus.CounterVec
 	except   func(netip.Addr) bool // nil for no address
+	hidden   atomic.Bool           // see SetHidden
 
 	mu        sync.Mutex
 	addrs     map[*family]*sockets.AddressFilter
@@ -58,6 +60,9 @@ func New(logger log.Logger, reg prometheus.Registerer) *Responder {
 // Except sets a function that reports whether pings of an address are ignored at the moment. It is called for each ping.
 // Except must be called before Set.
 func (r *Responder) Except(ignored func(netip.Addr) bool) { r.except = ignored }
+
+// SetHidden sets whether rules keep the requests from the kernel. It then does not answer for its own addresses either.
+func (r *Responder) SetHidden(hidden bool) { r.hidden.Store(hidden) }
 
 // Set replaces the interfaces on which pings are answered, and the addresses.
 func (r *Responder) Set(interfaces []string, addrs map[netip.Addr]struct{}) {
@@ -118,7 +123,8 @@ func (r *Responder) accept(b []byte, p *limiter) (q request, ok bool) {
 	}
 	// The kernel answers for addresses of interfaces. In IPVS mode, kube-proxy adds all Service addresses to an
 	// interface.
-	return q, routeType(q.to().AsSlice()) != unix.RTN_LOCAL && routeType(from.AsSlice()) != unix.RTN_BROADCAST
+	kernelAnswers := !r.hidden.Load() && routeType(q.to().AsSlice()) == unix.RTN_LOCAL
+	return q, !kernelAnswers && routeType(from.AsSlice()) != unix.RTN_BROADCAST
 }
 
 // isNewRequest reports whether a request is for one of the addresses, and is not a repetition caused by a routing loop.

@@ -78,6 +78,11 @@ func TestOnlyServedAddressesAreAnswered(t *testing.T) {
 		wait.For(t, a+" is a local address", func() bool { return routeType(bound.IP) == unix.RTN_LOCAL })
 	}
 	expect("while the kernel answers because an interface has it", 1)
+	r.SetHidden(true)
+	check(t, nft("table inet hide { chain in { type filter hook prerouting priority 0; icmp type echo-request drop; icmpv6 type echo-request drop; }; }"))
+	expect("while rules hide the requests from the kernel", 1)
+	check(t, nft("delete table inet hide"))
+	r.SetHidden(false)
 	for _, a := range []string{near4 + "/32", near6 + "/128"} {
 		bound, err := netlink.ParseAddr(a)
 		check(t, err)

@@ -93,8 +93,6 @@ var (
 
 	// RouteBack is the input interface if it leads to the packet's destination, and else 0.
 	RouteBack = &Field{Name: "fib daddr . iif oif", Type: hostInteger, Source: FIB}
-	// DestinationType is Local if the packet's destination is an address of this host.
-	DestinationType = &Field{Name: "fib daddr type", Type: hostInteger, Source: FIB}
 )
 
 // The Ethernet header. nft prints the names of its fields only after a check of the input interface. Packets fail this check on

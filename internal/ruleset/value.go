@@ -50,7 +50,6 @@ var (
 	// Assured is the Status of a flow that has gone on after its first reply. Confirmed is that of all packets but the first.
 	Assured, Confirmed = Value{"assured", hostOrder(4)}, Value{"confirmed", hostOrder(8)}
 
-	Local    = Value{"local", hostOrder(2)}
 	ThisHost = Value{"host", "\x00"}
 	Missing  = Value{"missing", "\x00"}
 	ethernet = Value{"ether", string(binary.NativeEndian.AppendUint16(nil, 1))}

@@ -5,11 +5,15 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"heraldlb.io/herald/internal/steering"
 )
 
 // Pings is the driver that answers pings; *ping.Responder is one.
 type Pings interface {
 	Set(interfaces []string, addrs map[netip.Addr]struct{})
+	// SetHidden sets whether the rules of the steering container keep the pings from the kernel.
+	SetHidden(bool)
 }
 
 // AnswerPings makes the loop answer pings of the addresses that this node serves. It must be called before Run.
@@ -30,6 +34,7 @@ func (p *pingPart) update(c *changes) time.Time {
 	if p.driver == nil || !c.joined {
 		return time.Time{}
 	}
+	p.driver.SetHidden(p.published.steering.Phase == steering.Following)
 	var interfaces []string
 	for _, i := range p.published.links.interfaces {
 		interfaces = append(interfaces, i.Name)

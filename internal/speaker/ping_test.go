@@ -26,6 +26,8 @@ func (f *fakePings) Set(interfaces []string, addrs map[netip.Addr]struct{}) {
 	f.interfaces, f.answered = interfaces, addrs
 }
 
+func (*fakePings) SetHidden(bool) {}
+
 func (f *fakePings) String() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -11,7 +11,6 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/netfilter"
 	"heraldlb.io/herald/internal/netmon"
-	"heraldlb.io/herald/internal/ruleset"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
 	"heraldlb.io/herald/internal/steering/rules"
@@ -36,7 +35,6 @@ func tryExpressions(k rules.Kernel) (rules.Kernel, error) {
 	}
 	k.NoRandom = netfilter.Try(rules.TryRandom()) != nil
 	k.NoForward = k.NoForward || netfilter.Try(rules.TryForward()) != nil
-	k.NoFIB = slices.ContainsFunc(rules.TryFIB(), func(t ruleset.Table) bool { return netfilter.Try(t) != nil })
 	return k, nil
 }
 

@@ -7,9 +7,9 @@ import (
 )
 
 // pings returns the rules that drop the pings that the speaker answers. It gets them before these rules. The kernel would route
-// them on, and send errors to the client. In mode IPVS, kube-proxy makes the addresses local, and the kernel answers itself.
+// them on, and send errors to the client. In mode IPVS, kube-proxy would reject them.
 func (s search) pings() []Rule {
-	if s.kernel.NoFIB || len(s.sorted(slices.Values(s.Pinged))) == 0 {
+	if len(s.sorted(slices.Values(s.Pinged))) == 0 {
 		return nil
 	}
 	request := Is(ICMPType, EchoRequest)
@@ -19,7 +19,7 @@ func (s search) pings() []Rule {
 	answered := s.chain("ping", func() []Rule {
 		rules := []Rule{s.until(deadlineChain)}
 		for _, fromOutside := range s.entries() {
-			rules = append(rules, NewRule(fromOutside, IsNot(DestinationType, Local), Drop).Because("the speaker answers"))
+			rules = append(rules, NewRule(fromOutside, Drop).Because("the speaker answers"))
 		}
 		return rules
 	})

@@ -27,8 +27,8 @@ type Kernel struct {
 	// Strict are the links on which rp_filter drops the IPv4 packets of clients, because these belong to other interfaces.
 	Strict []string
 	// TEE means that only iptables' target can copy packets. NoRandom means that rules have no random numbers. NoForward means
-	// that they can only send a copy of a frame. NoFIB means that they cannot look up routes.
-	TEE, NoRandom, NoForward, NoFIB bool
+	// that they can only send a copy of a frame.
+	TEE, NoRandom, NoForward bool
 	// IPVS means that the kernel has loaded this module.
 	IPVS bool
 	// Timeouts are those for which a packet can renew the entry of a TCP connection, sorted. They are empty if one is unknown.

@@ -59,12 +59,6 @@ func TryForward() Table { return trial(Netdev, Hook{}, Forward{Device: Loopback}
 // TryRandom returns a table that the kernel accepts only if rules can use random numbers.
 func TryRandom() Table { return trial(IPv4, Hook{}, Is(Random{Modulus: 2}, Number(0))) }
 
-// TryFIB returns tables that the kernel accepts only if rules can look up routes.
-func TryFIB() []Table {
-	isLocal := Is(DestinationType, Local)
-	return []Table{trial(IPv4, Hook{}, isLocal), trial(IPv6, Hook{}, isLocal)}
-}
-
 func tryCounter(s Statement) Table {
 	t := trial(IPv4, Hook{}, s)
 	t.Counters = []string{"trial"}
