@@ -1,0 +1,58 @@
+package e2etest
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"testing"
+	"time"
+
+	"heraldlb.io/herald/e2etest/app"
+	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// Nothing tells such a session from a single request, so its node would not be asked for it after another kind of move.
+func TestSessionWithOneExchangeSurvivesAMoveByChoice(t *testing.T) {
+	belongsTo(t, lightPart)
+	needsKubeProxy(t)
+	addrs := serviceOn(t, "young-sessions", 58, "n1")
+	waitForRules(t, addrs)
+	exchange := func(session net.Conn) app.Answer {
+		t.Helper()
+		session.SetDeadline(time.Now().Add(5 * time.Second))
+		answer, err := probe.Datagram(session)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return answer
+	}
+	first := map[net.Conn]app.Answer{}
+	for _, a := range addrs {
+		reachable(t, lab.Client, a)
+		session, err := cluster.Dialer(lab.Client)(t.Context(), "udp", hostPort(a, app.EchoPort))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer session.Close()
+		first[session] = exchange(session)
+	}
+
+	time.Sleep(2 * time.Second) // the pods of a new Service can count as new for so long, and the address would move without a test
+	t.Cleanup(func() { patchNode(t, "n1", `{"spec":{"unschedulable":null}}`) })
+	patchNode(t, "n1", `{"spec":{"unschedulable":true}}`)
+	within(t, 20*time.Second, func(context.Context) error {
+		if at := owners(t, addrs); slices.Contains(at, "n1") {
+			return fmt.Errorf("the owners are %v", at)
+		}
+		return nil
+	})
+	time.Sleep(2 * steering.Settling) // until then, a former owner is asked whatever it reports
+	for session, want := range first {
+		if got := exchange(session); got != want {
+			t.Errorf("the answer from %s was %+v, and is now %+v", session.RemoteAddr(), want, got)
+		}
+	}
+}
