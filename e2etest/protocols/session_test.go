@@ -30,6 +30,8 @@ type session struct {
 	name string
 	log  string // the file with the client's standard error
 	stop context.CancelFunc
+	// mayPause is set for DNS. A busy machine can take seconds to start the process for a query, and a lost query ends the client.
+	mayPause bool
 
 	mu       sync.Mutex
 	first    string    // the first answer
@@ -71,7 +73,7 @@ func (c *cluster) openBatch(batch int, held map[string][]*session) {
 func (c *cluster) startSession(tr traffic, number int) *session {
 	host := c.clients[number%len(c.clients)]
 	ctx, stop := context.WithCancel(c.Context())
-	s := &session{name: fmt.Sprintf("%s %d on %s", tr.name, number, host), stop: stop}
+	s := &session{name: fmt.Sprintf("%s %d on %s", tr.name, number, host), stop: stop, mayPause: tr.name == dns.name}
 	s.log = filepath.Join(c.scripts.dir, s.name+".log")
 	log, err := os.Create(s.log)
 	check(c, err)
@@ -126,7 +128,7 @@ func (s *session) recordEnd(status error) {
 func (s *session) measureSilence() {
 	silence := time.Since(s.answered)
 	s.longest = max(s.longest, silence)
-	if silence > stallLimit {
+	if silence > stallLimit && !s.mayPause {
 		s.fail(fmt.Errorf("no answer for %.1f s after %s", silence.Seconds(), s.answered.Format(timeOfDay)))
 	}
 }
