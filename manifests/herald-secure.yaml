@@ -4054,7 +4054,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "2"
+        heraldlb.io/manifest-revision: "3"
     spec:
       containers:
       - env:
@@ -4604,7 +4604,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "2"
+        heraldlb.io/manifest-revision: "3"
     spec:
       containers:
       - env:
