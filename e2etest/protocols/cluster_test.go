@@ -40,6 +40,7 @@ type setup struct {
 	announcement
 	distribution v1beta1.Distribution
 	traffic      []traffic
+	workDir      string
 }
 
 // cluster is a light lab. Its nodes are n1 to n3, and the newcomer.
@@ -57,7 +58,7 @@ const newcomer = "n4"
 
 // startCluster starts a lab without Herald. It can run the images of this checkout, and more.
 func startCluster(t testing.TB, s setup, more map[string]string) *cluster {
-	c := &cluster{TB: t, setup: s, scripts: prepareScripts(t, s.network), nodes: []string{"n1", "n2", "n3"}}
+	c := &cluster{TB: t, setup: s, scripts: prepareScripts(t, s.workDir, s.network), nodes: []string{"n1", "n2", "n3"}}
 	programs := install.Programs(c.scripts.root)
 	programs[shellImage] = "/bin/sh"
 	maps.Copy(programs, more)

@@ -15,7 +15,8 @@ const leastRatio = 0.95
 // BenchmarkDNS compares a cluster with steering to one without. Both have a DNS server on n2, whose address moves between n1 and n3.
 // It fails if steering costs more than leastRatio allows, or if the cluster with steering loses a query.
 func BenchmarkDNS(b *testing.B) {
-	plain, steering := withDNS(b, withoutSteering), withDNS(b, withSteering)
+	dir := workDir(b)
+	plain, steering := withDNS(b, dir, withoutSteering), withDNS(b, dir, withSteering)
 	b.ReportMetric(0, "ns/op") // the time of all rounds means nothing
 	compareRates(b, plain, steering)
 	for _, event := range []struct {
@@ -35,8 +36,8 @@ func BenchmarkDNS(b *testing.B) {
 	}
 }
 
-func withDNS(b *testing.B, manifest string) *cluster {
-	c := startCluster(b, setup{byARP, v1beta1.DistributionEntryNode, []traffic{dns}}, nil)
+func withDNS(b *testing.B, workDir, manifest string) *cluster {
+	c := startCluster(b, setup{byARP, v1beta1.DistributionEntryNode, []traffic{dns}, workDir}, nil)
 	c.install(c.manifest(manifest))
 	c.createServers()
 	c.addPods("n2")

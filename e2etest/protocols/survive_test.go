@@ -13,9 +13,10 @@ import (
 // through a node without pods. Further sessions open before each event, and all are held until the end.
 func TestSessionsSurvive(t *testing.T) {
 	var results table
+	dir := workDir(t)
 	for _, a := range []announcement{byARP, byBGP} {
 		for _, d := range []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes} {
-			t.Run(a.name+"/"+string(d), func(t *testing.T) { holdSessions(t, setup{a, d, allTraffic}, &results) })
+			t.Run(a.name+"/"+string(d), func(t *testing.T) { holdSessions(t, setup{a, d, allTraffic, dir}, &results) })
 		}
 	}
 	t.Logf("broken sessions of all, and the longest time without an answer in the others:\n%s", &results)

@@ -3,6 +3,7 @@ package protocols
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -57,15 +58,25 @@ type scripts struct {
 	env  []string
 }
 
-// prepareScripts provides the programs and the keys for Services in a network.
-func prepareScripts(t testing.TB, network netip.Prefix) scripts {
+// workDir returns a directory that is removed even if the process is interrupted. That works for only one directory, so all clusters of
+// a test share it.
+func workDir(t testing.TB) string {
 	var suite install.Suite
 	remove, err := suite.Begin("protocols")
 	check(t, err)
 	t.Cleanup(remove)
+	return suite.Dir
+}
+
+// prepareScripts provides the programs, and below workDir the keys for Services in a network.
+func prepareScripts(t testing.TB, workDir string, network netip.Prefix) scripts {
+	root, err := install.Root()
+	check(t, err)
+	dir, err := os.MkdirTemp(workDir, "cluster-")
+	check(t, err)
 	env, err := cache(t).ProtocolPrograms(t.Context())
 	check(t, err)
-	s := scripts{root: suite.Root, dir: suite.Dir}
+	s := scripts{root: root, dir: dir}
 	s.env = append(env, "KEYS="+s.dir, fmt.Sprint("SESSIONS=", maxSessions), "TESTAPP="+filepath.Join(s.root, "bin", "testapp"))
 
 	keys := exec.CommandContext(t.Context(), "sh", s.args("keys", http3.address(network).String(), strconv.Itoa(maxSessions))...)
