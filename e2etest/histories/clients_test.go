@@ -61,10 +61,12 @@ type clients struct {
 	held     []*connection
 	lastPort uint16
 	dialed   map[uint16]netip.Addr // by source port, also if the attempt has failed
+	entered  map[uint16][]string   // the entry nodes by source port, also while the connection is being opened
 }
 
 func startClients(c *cluster) *clients {
-	cs := &clients{cluster: c, entries: map[netip.Addr][]string{}, lastPort: firstPort, dialed: map[uint16]netip.Addr{}}
+	cs := &clients{cluster: c, entries: map[netip.Addr][]string{}, lastPort: firstPort, dialed: map[uint16]netip.Addr{},
+		entered: map[uint16][]string{}}
 	c.Cleanup(func() { cs.release(func(*connection) bool { return true }) })
 	for _, s := range c.services {
 		for _, addr := range s.addrs {
@@ -135,7 +137,7 @@ func (cs *clients) hold(t target, k kind, port uint16) error {
 // openTo opens a connection to a target, and finds out which nodes it depends on.
 func (cs *clients) openTo(t target, k kind, port uint16) (*connection, error) {
 	cs.mu.Lock()
-	cs.dialed[port] = t.addr
+	cs.dialed[port], cs.entered[port] = t.addr, nil
 	cs.mu.Unlock()
 	to := netip.AddrPortFrom(t.addr, cs.serverPort(t, k))
 	c, answer, err := open(cs.Context(), cs.lab.DialerFrom(t.from, port), to, k)
@@ -359,13 +361,13 @@ func (cs *clients) updateEntries() {
 	entries := cs.switches.takeEntries()
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	for _, c := range cs.held {
-		c.OldPod = cs.oldPods[c.pod] != nil
-		c.Entries = union(c.Entries, entries[c.port])
-	}
 	for port, nodes := range entries {
 		addr := cs.dialed[port]
-		cs.entries[addr] = union(cs.entries[addr], nodes)
+		cs.entries[addr], cs.entered[port] = union(cs.entries[addr], nodes), union(cs.entered[port], nodes)
+	}
+	for _, c := range cs.held {
+		c.OldPod = cs.oldPods[c.pod] != nil
+		c.Entries = union(c.Entries, cs.entered[c.port])
 	}
 }
 
