@@ -222,6 +222,7 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 		var soon <-chan time.Time
 		if r, due := c.nextRequest(sent); due {
 			r.Early = early
+			asked := time.Now()
 			if err := out.Encode(r); err != nil {
 				return err
 			}
@@ -234,7 +235,7 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 			if r.Table != nil {
 				sent = r.Table
 			}
-			c.record(r, answer, sent)
+			c.record(r, asked, answer, sent)
 			if refuses := answer.Fault.Exists() && answer.Fault != disabled || answer.Returned.Fault.Exists(); !refuses {
 				failing = time.Time{}
 			} else if failing.IsZero() {
@@ -290,12 +291,16 @@ func (c *Client) nextRequest(sent *steering.Table) (r request, due bool) {
 }
 
 // record evaluates the answer to a request. sent is the Table that the server has.
-func (c *Client) record(r request, answer response, sent *steering.Table) {
+func (c *Client) record(r request, asked time.Time, answer response, sent *steering.Table) {
 	if r.Ending != steering.Restart {
 		idle.Notify(c.told)
 	}
 	c.update(func() {
-		c.owed, c.followed = time.Time{}, sent
+		// A server that has hung still lacks the changes since. Other nodes would give it traffic for which it has no rules.
+		if isBehind := c.table != sent && time.Since(asked) >= silentAfter; !isBehind {
+			c.owed = time.Time{}
+		}
+		c.followed = sent
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
 		s.Flushed, s.Lingering, s.NotAsked, s.Preflight = answer.Flushed, answer.Lingering, answer.NotAsked, answer.Preflight

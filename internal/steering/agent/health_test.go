@@ -147,6 +147,25 @@ func TestContainerThatDoesNotAnswerIsKnownWithinSeconds(t *testing.T) {
 	}
 }
 
+func TestContainerThatHasHungSteersAgainOnlyWithTheLastTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPod(t, &kernel{})
+		p.Steer(tableWith("n2"))
+		p.after(time.Minute)
+		thaw := p.freeze()
+		p.after(2 * renewInterval)
+		p.Steer(tableWith("n2", "n3"))
+		p.thawed <- struct{}{} // one answer passes
+		if s := p.after(0); s.Steers() {
+			t.Errorf("it has only answered the old request, but: %+v", s)
+		}
+		thaw()
+		if s := p.after(0); !s.Steers() {
+			t.Errorf("it has the last table, but: %+v", s)
+		}
+	})
+}
+
 func TestNodeSteersOnlyWhileProbesComeBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lost := steering.Outcome{Lost: &tableWith("n2").Neighbors[0]}
