@@ -9,17 +9,28 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
+// flowReceivers returns the nodes that can get new UDP flows to an address; sorted. With distribution AllNodes, entry nodes do not.
+func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (out []string) {
+	if set.UDP == nil || !f.cluster.AllNodes(addr) {
+		return h.receivers
+	}
+	for _, n := range set.UDP {
+		out = append(out, n.Name)
+	}
+	return out
+}
+
 // flowsAmong returns how to search for the UDP flows to an address, given the search for its TCP connections. The first packet of
 // each new flow visits all these nodes, and is lost while one of them is dead. So they are only those that report lasting flows, or
 // may be about to.
-func (f search) flowsAmong(addr netip.Addr, h *holders, connections steering.Search) (out steering.Search) {
-	receives := slices.Contains(h.receivers, f.cluster.Self)
+func (f search) flowsAmong(addr netip.Addr, r receiving, connections steering.Search) (out steering.Search) {
+	receives := slices.Contains(r.receivers, f.cluster.Self)
 	for _, node := range connections.Ask {
 		p := f.peers[node]
-		left, hasLeft := h.former[node]
+		left, hasLeft := r.former[node]
 		unreported := hasLeft && !steering.Settled(p.reported.Sub(left))
-		// A node that gets no traffic asks at no cost. If the address comes here, its rules are ready before the first packet.
-		inAdvance := !receives && slices.Contains(h.receivers, node)
+		// A node that gets no new flows asks at no cost. If that changes, its rules are ready before the first packet.
+		inAdvance := !receives && slices.Contains(r.receivers, node)
 		if p.rules == network.FlowRules && (p.flows.MayHave(addr) || unreported || inAdvance) {
 			out.Ask = append(out.Ask, node)
 		}

@@ -79,6 +79,31 @@ func TestOnlyNodesWithLastingFlowsAreAsked(t *testing.T) {
 	}
 }
 
+// The flows of n3 may be too young to be in its report.
+func TestNodeThatLosesItsShareOfUDPIsAskedUntilItHasReported(t *testing.T) {
+	p, now := steeringNodes(t, "L2Advertisement all {distribution: AllNodes}", ""), epoch
+	for _, step := range []struct {
+		after      time.Duration
+		pods, want string
+	}{
+		{0, "a@n3", "[n3]"},
+		{time.Minute, "a@n3 b@n1", "[]"},
+		{0, "b@n1", "[n3]"},
+		{steering.Settling, "b@n1", "[]"},
+	} {
+		p.SetService(shop, withUDP(443, step.pods))
+		now = now.Add(step.after)
+		table, _ := p.Update(now)
+		var asked []string
+		for _, s := range table.FlowSearches {
+			asked = append(asked, s.Ask...)
+		}
+		if fmt.Sprint(asked) != step.want {
+			t.Errorf("with the pods %q, n1 asks %v, want %s", step.pods, asked, step.want)
+		}
+	}
+}
+
 func TestDNSIsNeverSearchedFor(t *testing.T) {
 	p := steeringNodes(t, "L2Advertisement all {}", "")
 	p.Owner = func(netip.Addr) string { return "n3" }

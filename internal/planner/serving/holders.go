@@ -33,11 +33,17 @@ const cacheTime = 4 * time.Hour
 // get connections, and then until it reports that it has none, or is dead. So a report that is missing costs hops, and breaks
 // nothing.
 type holders struct {
-	receivers []string             // can get new connections; sorted
+	receiving
+	flows  receiving // the same for UDP, which fewer nodes may serve
+	owner  string
+	cached map[string]time.Time // former owners, and until when clients may have their MAC addresses
+	asked  string               // the last search, see askedIn
+}
+
+// receiving is which nodes get new traffic for an address, and which did until a moment ago.
+type receiving struct {
+	receivers []string             // sorted
 	former    map[string]time.Time // when each one stopped being a receiver
-	owner     string
-	cached    map[string]time.Time // former owners, and until when clients may have their MAC addresses
-	asked     string               // the last search, see askedIn
 }
 
 // setOwner sets the owner, and forgets the former ones that no client can use any more.
@@ -56,16 +62,19 @@ func (h *holders) setOwner(owner string, peers map[string]peer, now time.Time, s
 }
 
 // update sets the receivers, and forgets the former ones whose reports are to be trusted.
-func (h *holders) update(receivers []string, peers map[string]peer, now time.Time, soon func(time.Time)) {
-	for _, node := range h.receivers {
+func (r *receiving) update(receivers []string, peers map[string]peer, now time.Time, soon func(time.Time)) {
+	if r.former == nil {
+		r.former = map[string]time.Time{}
+	}
+	for _, node := range r.receivers {
 		if _, stays := slices.BinarySearch(receivers, node); !stays {
-			h.former[node] = now
+			r.former[node] = now
 		}
 	}
-	h.receivers = receivers
-	for node, since := range h.former {
+	r.receivers = receivers
+	for node, since := range r.former {
 		if p, alive := peers[node]; !alive || p.reports && now.Sub(since) >= reportTime {
-			delete(h.former, node)
+			delete(r.former, node)
 		} else {
 			soon(since.Add(steering.Settling)) // see flowsAmong
 			soon(since.Add(reportTime))
@@ -90,11 +99,11 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 	connections, flows := searches{index: map[string]int{}}, searches{index: map[string]int{}}
 	for _, addr := range slices.SortedFunc(maps.Keys(t.Addresses), netip.Addr.Compare) {
 		if s.holders[addr] == nil {
-			s.holders[addr] = &holders{former: map[string]time.Time{}, cached: map[string]time.Time{}}
+			s.holders[addr] = &holders{cached: map[string]time.Time{}}
 		}
-		h := s.holders[addr]
+		h, set := s.holders[addr], t.Sets[t.Addresses[addr]]
 		h.setOwner(s.Owner(addr), s.peers, now, soon)
-		h.update(f.receivers(addr, t.Sets[t.Addresses[addr]]), s.peers, now, soon)
+		h.update(f.receivers(addr, set), s.peers, now, soon)
 		if slices.Contains(h.receivers, t.Self) {
 			t.Served[addr] = true
 		}
@@ -103,7 +112,8 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 		connections.add(addr, one)
 		if s.cluster.PodsOf(addr).Protocols.UDP {
 			t.UDP = append(t.UDP, addr)
-			flows.add(addr, f.flowsAmong(addr, h, one))
+			h.flows.update(f.flowReceivers(addr, h, set), s.peers, now, soon)
+			flows.add(addr, f.flowsAmong(addr, h.flows, one))
 		}
 	}
 	t.Searches, t.FlowSearches = connections.all, flows.all
