@@ -9,6 +9,26 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
+// flowHolders is like holders for UDP, which fewer nodes may serve.
+type flowHolders struct {
+	receiving
+	joined time.Time // when this node became a receiver; zero while it is none
+}
+
+// update sets the receivers. The reports of other nodes have caught up with a change after steering.Settling.
+func (h *flowHolders) update(self string, receivers []string, peers map[string]peer, now time.Time, soon func(time.Time)) {
+	h.receiving.update(receivers, peers, now, soon)
+	if !slices.Contains(receivers, self) {
+		h.joined = time.Time{}
+	} else if h.joined.IsZero() {
+		h.joined = now
+	}
+	soon(h.joined.Add(steering.Settling))
+	for _, left := range h.former {
+		soon(left.Add(steering.Settling))
+	}
+}
+
 // flowReceivers returns the nodes that can get new UDP flows to an address; sorted. With distribution AllNodes, entry nodes do not.
 func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (out []string) {
 	if set.UDP == nil || !f.cluster.AllNodes(addr) {
@@ -23,15 +43,15 @@ func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (ou
 // flowsAmong returns how to search for the UDP flows to an address, given the search for its TCP connections. The first packet of
 // each new flow visits all these nodes, and is lost while one of them is dead. So they are only those that report lasting flows, or
 // may be about to.
-func (f search) flowsAmong(addr netip.Addr, r receiving, connections steering.Search) (out steering.Search) {
-	receives := slices.Contains(r.receivers, f.cluster.Self)
+func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.Search) (out steering.Search) {
 	for _, node := range connections.Ask {
 		p := f.peers[node]
-		left, hasLeft := r.former[node]
-		unreported := hasLeft && !steering.Settled(p.reported.Sub(left))
-		// A node that gets no new flows asks at no cost. If that changes, its rules are ready before the first packet.
-		inAdvance := !receives && slices.Contains(r.receivers, node)
-		if p.rules == network.FlowRules && (p.flows.MayHave(addr) || unreported || inAdvance) {
+		reportedSince := func(change time.Time) bool { return steering.Settled(p.reported.Sub(change)) }
+		left, hasLeft := h.former[node]
+		gaveUp := hasLeft && !reportedSince(left)
+		// A node that gets no new flows asks at no cost. When it gets a share, its rules are then ready before the first packet.
+		shares := slices.Contains(h.receivers, node) && (h.joined.IsZero() || !reportedSince(h.joined))
+		if p.rules == network.FlowRules && (p.flows.MayHave(addr) || gaveUp || shares) {
 			out.Ask = append(out.Ask, node)
 		}
 	}

@@ -24,6 +24,13 @@ func withUDP(port int32, pods string) cluster.Service {
 	return clustertest.WithPods(svc, strings.Fields(pods)...)
 }
 
+func askedForFlows(t steering.Table) (nodes []string) {
+	for _, s := range t.FlowSearches {
+		nodes = append(nodes, s.Ask...)
+	}
+	return nodes
+}
+
 // n1 looks for flows to an address, and only n3 may have some.
 func TestOnlyNodesWithLastingFlowsAreAsked(t *testing.T) {
 	type change func(n3 *network.Member)
@@ -52,7 +59,7 @@ func TestOnlyNodesWithLastingFlowsAreAsked(t *testing.T) {
 		"it has an earlier version":   {{0, "n3", earlier, false}, {0, "n1", earlier, false}},
 		"it reaches no pods":          {{0, "n1", flushed, false}},
 		"it dies":                     {{0, "n1", lasting, true}, {time.Minute, "n1", dead, false}},
-		"routers use all nodes":       {{0, "", nil, false}, {0, "", lasting, true}, {0, "", nil, false}, {0, "", starting, false}},
+		"routers use all nodes":       {{0, "", nil, true}, {steering.Settling, "", nil, false}, {0, "", lasting, true}, {0, "", nil, false}, {0, "", starting, false}},
 	} {
 		p, now := largeCluster("n1", 3, nil), epoch
 		advertisement := map[bool]string{false: "L2Advertisement all {}", true: "BGPAdvertisement all {}"}[steps[0].owner == ""]
@@ -68,37 +75,30 @@ func TestOnlyNodesWithLastingFlowsAreAsked(t *testing.T) {
 			}
 			p.SetMembers(slices.DeleteFunc(members, func(m network.Member) bool { return m.Node == "" }))
 			p.Owner, now = func(netip.Addr) string { return step.owner }, now.Add(step.after)
-			var want []steering.Search
-			if step.asked {
-				want = []steering.Search{{Addresses: []netip.Addr{vipAddr}, Ask: []string{"n3"}}}
-			}
-			if table, _ := p.Update(now); fmt.Sprint(table.FlowSearches) != fmt.Sprint(want) {
-				t.Errorf("%s, step %d: the searches are %v, want %v", story, i+1, table.FlowSearches, want)
+			if table, _ := p.Update(now); slices.Contains(askedForFlows(table), "n3") != step.asked {
+				t.Errorf("%s, step %d: n1 asks %v, want n3 among them: %t", story, i+1, askedForFlows(table), step.asked)
 			}
 		}
 	}
 }
 
 // The flows of n3 may be too young to be in its report.
-func TestNodeThatLosesItsShareOfUDPIsAskedUntilItHasReported(t *testing.T) {
+func TestNodeThatLosesAShareOfUDPIsAskedUntilItHasReported(t *testing.T) {
 	p, now := steeringNodes(t, "L2Advertisement all {distribution: AllNodes}", ""), epoch
 	for _, step := range []struct {
 		after      time.Duration
 		pods, want string
 	}{
 		{0, "a@n3", "[n3]"},
-		{time.Minute, "a@n3 b@n1", "[]"},
+		{time.Minute, "a@n3 b@n1", "[n3]"},
+		{steering.Settling, "a@n3 b@n1", "[]"},
 		{0, "b@n1", "[n3]"},
 		{steering.Settling, "b@n1", "[]"},
 	} {
 		p.SetService(shop, withUDP(443, step.pods))
 		now = now.Add(step.after)
 		table, _ := p.Update(now)
-		var asked []string
-		for _, s := range table.FlowSearches {
-			asked = append(asked, s.Ask...)
-		}
-		if fmt.Sprint(asked) != step.want {
+		if asked := askedForFlows(table); fmt.Sprint(asked) != step.want {
 			t.Errorf("with the pods %q, n1 asks %v, want %s", step.pods, asked, step.want)
 		}
 	}

@@ -34,7 +34,7 @@ const cacheTime = 4 * time.Hour
 // nothing.
 type holders struct {
 	receiving
-	flows  receiving // the same for UDP, which fewer nodes may serve
+	flows  flowHolders
 	owner  string
 	cached map[string]time.Time // former owners, and until when clients may have their MAC addresses
 	asked  string               // the last search, see askedIn
@@ -76,7 +76,6 @@ func (r *receiving) update(receivers []string, peers map[string]peer, now time.T
 		if p, alive := peers[node]; !alive || p.reports && now.Sub(since) >= reportTime {
 			delete(r.former, node)
 		} else {
-			soon(since.Add(steering.Settling)) // see flowsAmong
 			soon(since.Add(reportTime))
 		}
 	}
@@ -112,7 +111,7 @@ func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.T
 		connections.add(addr, one)
 		if s.cluster.PodsOf(addr).Protocols.UDP {
 			t.UDP = append(t.UDP, addr)
-			h.flows.update(f.flowReceivers(addr, h, set), s.peers, now, soon)
+			h.flows.update(t.Self, f.flowReceivers(addr, h, set), s.peers, now, soon)
 			flows.add(addr, f.flowsAmong(addr, h.flows, one))
 		}
 	}
