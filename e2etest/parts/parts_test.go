@@ -25,7 +25,10 @@ func TestKubernetesVersions(t *testing.T) {
 }
 
 func TestModulesRequireTheirVersion(t *testing.T) {
-	modules := []Module{Etcd(), Containerd(), Promtool(), Helm(), MetalLB(), Conformance(), KubeProxy(), Flannel(), KubeRouter(), Cilium(), Kubeadm(), CoreDNS(), HTTP3()}
+	modules := []Module{
+		Etcd(), Containerd(), Promtool(), Helm(), MetalLB(), Conformance(), KubeProxy(),
+		Flannel(), KubeRouter(), Cilium(), Kubeadm(), CoreDNS(), HTTP3(),
+	}
 	for _, v := range kubernetesVersions {
 		modules = append(modules, Kubernetes(v))
 	}

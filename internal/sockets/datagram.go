@@ -25,7 +25,7 @@ func (d Datagram) AppendPacket(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, d.To.Port())
 	b = binary.BigEndian.AppendUint16(b, uint16(length))
 	b = append(append(b, 0, 0), d.Data...)
-	binary.BigEndian.PutUint16(b[at+6:], cmp.Or(h.checksum(b[at:]), 0xffff)) // zero would mean that there is none
+	binary.BigEndian.PutUint16(b[at+6:], cmp.Or(h.checksum(b[at:]), 0xffff)) // zero would mean "no checksum"
 	return b
 }
 

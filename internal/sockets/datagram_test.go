@@ -16,7 +16,8 @@ func FuzzParseDatagram(f *testing.F) {
 		if v4 {
 			client = netip.MustParseAddr("192.0.2.1")
 		}
-		want := Datagram{From: netip.AddrPortFrom(client, port), To: netip.AddrPortFrom(client.Next(), ^port), Data: data[:min(len(data), 1000)]}
+		from, to := netip.AddrPortFrom(client, port), netip.AddrPortFrom(client.Next(), ^port)
+		want := Datagram{From: from, To: to, Data: data[:min(len(data), 1000)]}
 		packet := want.AppendPacket(nil)
 		if got, ok := ParseDatagram(packet); !ok || got.From != want.From || got.To != want.To || !bytes.Equal(got.Data, want.Data) {
 			t.Errorf("got %+v, %t; want %+v", got, ok, want)

@@ -152,7 +152,7 @@ func (e *explainer) dependence(f forecast, o planner.Outlook) {
 	e.step(step)
 }
 
-// disruptions describes the traffic of the Service that breaks when other nodes serve it. It adds no step if there is none.
+// disruptions describes the traffic of the Service that breaks when other nodes serve it. It adds no step if nothing breaks.
 func (e *explainer) disruptions(f forecast, o planner.Outlook) {
 	eligible := eligibleNodes(o)
 	if e.unknown(sceneInputs) != "" || len(entryNodes(o)) == 0 || len(eligible) < 2 {

@@ -12,7 +12,7 @@ import (
 // flowHolders is like holders for UDP, which fewer nodes may serve.
 type flowHolders struct {
 	receiving
-	joined time.Time // when this node became a receiver; zero while it is none
+	joined time.Time // when this node became a receiver; zero while it gets no new flows
 }
 
 // update sets the receivers. The reports of other nodes have caught up with a change after steering.Settling.

@@ -190,7 +190,8 @@ func (r returnPath) keepHop(inSearch Rule, w Way) (rules []Rule) {
 	restore := Assign{Field: RawDestinationMAC, To: Raw(w.MAC[:]...)}
 	for _, each := range r.ways {
 		known := inSearch.Then(finds(tcp.request, r.hops(tcp, each), RawDestinationMAC, w)...)
-		alive := inSearch.Then(others.only.Statements...).Then(addressTo(others.request, r.hops(others, each)), In(RawDestinationMAC, r.alive()))
+		loadHop := addressTo(others.request, r.hops(others, each))
+		alive := inSearch.Then(others.only.Statements...).Then(loadHop, In(RawDestinationMAC, r.alive()))
 		rules = append(rules,
 			known.Then(Accept).Because("in a search, and its hop is known"),
 			alive.Then(restore, Accept).Because("in a search, and its hop is alive"))

@@ -71,7 +71,7 @@ func (s search) checkReturned() Rule {
 }
 
 // skipRewritten returns the rules that begin no search for a client whose packets are changed. Its further TCP connections are
-// evidence too. UDP is none, so that a flood of it cannot make nodes stop steering TCP.
+// evidence too. UDP flows do not count, so that a flood of them cannot make nodes stop steering TCP.
 func (s search) skipRewritten() (rules []Rule) {
 	isRewritten := NewRule(In(s.source, s.rewritten()))
 	if s.transport == tcp {
