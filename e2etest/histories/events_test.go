@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"heraldlb.io/herald/e2etest/app"
 	"heraldlb.io/herald/e2etest/histories/plan"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
@@ -34,6 +36,9 @@ func (c *cluster) perform(step plan.Step) {
 		c.waitForHerald()
 		c.waitForPods(step.After.Pods)
 		c.waitForRing()
+	}
+	if step.Brief() {
+		c.waitForKubeProxy(step.Nodes[0])
 	}
 }
 
@@ -219,6 +224,24 @@ func (c *cluster) knowsEndpoints(ctx context.Context, node string) error {
 		})
 	}
 	return connections.wait()
+}
+
+// waitForKubeProxy waits until a node's kube-proxy has acted on all changes of endpoints. It learns of those during a fault only when
+// TCP repeats them, and still ends the UDP sessions of pods that were not ready then. Changes arrive in order, so a new Service
+// marks the last one.
+func (c *cluster) waitForKubeProxy(node string) {
+	c.Helper()
+	name := fmt.Sprint("marker-", time.Now().Unix())
+	c.check(c.lab.Apply(c.Context(), app.Service{Name: name, TCPOnly: true}.Manifest()))
+	hasEndpoints := regexp.MustCompile(`chain service-\w+-default/` + name) // a Service without endpoints has no chain
+	wait.Within(c, patience, func(context.Context) error {
+		chains, err := c.outputOn(node, "nft", "list", "chains")
+		if err == nil && !hasEndpoints.Match(chains) {
+			err = fmt.Errorf("kube-proxy on %s has no endpoint for Service %s", node, name)
+		}
+		return err
+	})
+	c.kubectl("delete", "service", name)
 }
 
 func (c *cluster) waitForHerald() {

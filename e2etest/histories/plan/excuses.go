@@ -102,6 +102,14 @@ var excuses = []struct {
 		Name: "a frozen container has outdated rules", Page: "steering.md",
 		Quote: "as soon as the rules should change | the rules are *outdated*",
 	}, func(s Step, c Connection) bool { return s.containerHangs(s.Before, c) && !s.keepsEntry(c) }},
+	{reset, excuse.Limit{
+		Name: "the pod of a UDP session terminates", Page: "steering.md",
+		Quote: "a pod is no longer ready | kube-proxy ends its sessions, as without steering",
+	}, func(_ Step, c Connection) bool { return c.UDP && c.OldPod }},
+	{reset, excuse.Limit{
+		Name: "the pod of a UDP session is on a silent node", Page: "node-failure.md",
+		Quote: "kube-proxy ends the UDP sessions of pods that are marked, also if their node was only paused",
+	}, func(s Step, c Connection) bool { return c.UDP && s.silences(c.PodNode) }},
 
 	{hang, excuse.Limit{
 		Name: "the pod is frozen", Page: "steering.md",
@@ -123,7 +131,7 @@ var excuses = []struct {
 	}, func(s Step, c Connection) bool {
 		returnsWithOldEndpoints := s.Ends && s.Disconnects()
 		// A node keeps an unanswered SYN for two minutes, and drops the later packets. Only the container removes it.
-		keepsFirstSYN := c.Use == Fresh && !s.Before.Container && s.brief() && slices.ContainsFunc(s.Before.Pods, s.on)
+		keepsFirstSYN := c.Use == Fresh && !s.Before.Container && s.Brief() && slices.ContainsFunc(s.Before.Pods, s.on)
 		podIsGone := slices.ContainsFunc(s.Before.Pods, s.stopsNode) || returnsWithOldEndpoints || keepsFirstSYN
 		return !c.Service.Local && c.Use != Idle && podIsGone
 	}},
@@ -299,7 +307,14 @@ func (s Step) containerHangs(state State, c Connection) bool {
 func (s Step) looksDead(c Connection) bool {
 	sends := c.Use != Idle && c.Use != ReusedPort
 	needsPort := s.Kind != BlockManagement || c.PodNode != c.Node
-	return s.brief() && s.on(c.Node) && needsPort && sends
+	return s.Brief() && s.on(c.Node) && needsPort && sends
+}
+
+// silences reports whether a node that goes on running can be taken for dead, by Herald or by Kubernetes.
+func (s Step) silences(node string) bool {
+	return s.Brief() && s.on(node) || slices.ContainsFunc(s.events(), func(e Event) bool {
+		return e.Kind == Freeze && e.Process == Kubelet && e.on(node)
+	})
 }
 
 // movesByChoice reports whether nothing forces the address of a connection to move. Herald then tests the connection first.

@@ -85,16 +85,9 @@ func (s Step) promisedInside(c Connection) Outcome {
 	return Alive
 }
 
-// ends reports whether the step takes the pod of a connection away, or one of its two nodes. kube-proxy also ends
-// the UDP sessions of a pod that is not ready.
+// ends reports whether the step takes the pod of a connection away, or one of its two nodes.
 func (s Step) ends(c Connection) bool {
-	return s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode) || c.UDP && s.mayBeUnready(c)
-}
-
-// mayBeUnready reports whether the pod of a connection can stop being ready although it goes on running.
-func (s Step) mayBeUnready(c Connection) bool {
-	silencesNode := func(e Event) bool { return e.on(c.PodNode) && (e.brief() || e.Kind == Freeze && e.Process == Kubelet) }
-	return c.OldPod || slices.ContainsFunc(s.events(), silencesNode)
+	return s.losesPod(c) || s.stopsNode(c.Node) || s.stopsNode(c.PodNode)
 }
 
 // keepsEntry reports whether all packets of a connection take the same way, so that it survives without a search.
@@ -118,7 +111,7 @@ func (s Step) breaksNothing() bool {
 	if !s.Before.Container || !s.After.Container {
 		return false
 	}
-	return s.Planned() || s.brief() || s.stops() || s.Process == Steering && !s.Ends
+	return s.Planned() || s.Brief() || s.stops() || s.Process == Steering && !s.Ends
 }
 
 // FollowsPods reports whether only nodes with a pod may serve new connections to a Service, soon after the step.

@@ -71,6 +71,9 @@ func TestWorstOutcomeThatAConnectionMayHave(t *testing.T) {
 		{"it opens after such a move, and the switch rewrites it", []Event{missed}, forwardedToOther, Reset, Reset},
 		{"it is UDP, and the address moves", []Event{move}, udp(local(Busy, "n1", "n2")), Reset, Alive},
 		{"it is UDP, and its node dies", []Event{on(PowerFailure, "n1")}, udp(local(Busy, "n1", "n2")), Reset, Reset},
+		{"it is UDP, and the node of its pod pauses", []Event{on(Pause, "n1")}, udp(cluster(Busy, "n3", "n1", "n3")), Reset, Reset},
+		{"it is UDP, and that pause is over", []Event{on(Pause, "n1"), on(Cordon, "n2")}, udp(local(Idle, "n1")), Alive, Alive},
+		{"it is UDP, and another node pauses", []Event{on(Pause, "n2")}, udp(cluster(Busy, "n3", "n1", "n3")), Alive, Alive},
 		{"it is UDP, and its pod terminates", []Event{{Kind: Rollout}}, udp(old), Reset, Reset},
 	} {
 		for container, want := range map[bool]Outcome{false: tc.without, true: tc.with} {

@@ -126,8 +126,8 @@ type Event struct {
 	Missed bool
 }
 
-// brief reports whether the event is a fault that ends by itself, so soon that TCP rides it out.
-func (e Event) brief() bool { return e.is(Pause, BlockPort, BlockManagement) }
+// Brief reports whether the event is a fault that ends by itself, so soon that TCP rides it out.
+func (e Event) Brief() bool { return e.is(Pause, BlockPort, BlockManagement) }
 
 // lasts reports whether the event begins or ends a fault.
 func (e Event) lasts() bool {
