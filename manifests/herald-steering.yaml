@@ -3266,6 +3266,15 @@ spec:
                   description: SpeakerInterface is an interface on which a speaker
                     can announce addresses.
                   properties:
+                    addresses:
+                      description: addresses at which the node answers on the link,
+                        at most one of each IP family. Speakers of earlier versions
+                        omit them.
+                      items:
+                        type: string
+                      maxItems: 2
+                      type: array
+                      x-kubernetes-list-type: atomic
                     arp:
                       description: 'arp: the interface can announce IPv4 addresses.'
                       type: boolean
@@ -4004,7 +4013,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "3"
+        heraldlb.io/manifest-revision: "4"
     spec:
       containers:
       - env:
@@ -4550,7 +4559,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "3"
+        heraldlb.io/manifest-revision: "4"
     spec:
       containers:
       - env:

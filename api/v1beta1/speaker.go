@@ -330,6 +330,13 @@ type SpeakerInterface struct {
 	// +optional
 	Silent bool `json:"silent,omitempty"`
 
+	// addresses at which the node answers on the link, at most one of each IP family. Speakers of earlier versions omit them.
+	//
+	// +kubebuilder:validation:MaxItems=2
+	// +listType=atomic
+	// +optional
+	Addresses []string `json:"addresses,omitempty"`
+
 	// subnets of the interface's link.
 	//
 	// +kubebuilder:validation:MaxItems=256

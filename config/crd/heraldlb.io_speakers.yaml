@@ -367,6 +367,15 @@ spec:
                   description: SpeakerInterface is an interface on which a speaker
                     can announce addresses.
                   properties:
+                    addresses:
+                      description: addresses at which the node answers on the link,
+                        at most one of each IP family. Speakers of earlier versions
+                        omit them.
+                      items:
+                        type: string
+                      maxItems: 2
+                      type: array
+                      x-kubernetes-list-type: atomic
                     arp:
                       description: 'arp: the interface can announce IPv4 addresses.'
                       type: boolean

@@ -148,6 +148,11 @@ func (l *layer2Part) addStatus(s *v1beta1.SpeakerStatus) {
 	interfaces, conflicts := l.published.links.interfaces, l.published.conflicts
 	for _, i := range interfaces[:min(len(interfaces), mostInterfaces)] {
 		one := v1beta1.SpeakerInterface{Name: i.Name, MAC: i.MAC.String(), ARP: i.ARP, NDP: i.NDP, Silent: i.Link.Failed()}
+		for _, addr := range []netip.Addr{i.IPv4, i.IPv6} {
+			if addr.IsValid() {
+				one.Addresses = append(one.Addresses, addr.String())
+			}
+		}
 		for _, subnet := range i.Subnets {
 			one.Subnets = append(one.Subnets, subnet.String())
 		}
