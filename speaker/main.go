@@ -18,7 +18,6 @@ import (
 	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/internal/bgp"
@@ -261,7 +260,10 @@ func (p *process) join(ctx context.Context, addr netip.AddrPort) *gossip.Ring {
 		p.running.Go(func() { watched.Run(p.parts.Done()) })
 		secret = func() ([]byte, error) { return kube.ReadGossipSecret(watched) }
 	}
-	ring := gossip.New(gossip.Config{Node: p.node, Bind: addr, Secret: secret, Label: p.clusterLabel, RestartGrace: p.restartGrace, Detection: p.detection, Version: cmdline.Version()}, p.logger, p.reg)
+	ring := gossip.New(gossip.Config{
+		Node: p.node, Bind: addr, Secret: secret, Label: p.clusterLabel, RestartGrace: p.restartGrace,
+		Detection: p.detection, Version: cmdline.Version(), LastReports: p.nodesWithRules,
+	}, p.logger, p.reg)
 	p.running.Go(func() { ring.Run(p.parts) })
 	p.path = kubeproxy.New(p.servicePath, addr.Addr(), p.restartGrace, p.logger, p.reg)
 	p.running.Go(func() {
@@ -324,19 +326,6 @@ func (p *process) addDrivers(ctx context.Context, loop *speaker.Loop) error {
 	return nil
 }
 
-// addReports makes the loop continue with what this node last reported, and report from then on.
-func (p *process) addReports(loop *speaker.Loop) {
-	if p.last != nil {
-		loop.Resume(*p.last)
-		if !p.last.Served && p.tryAddresses && uptime() < startTime {
-			loop.StartCarefully()
-		}
-	}
-	reporter := kube.NewReporter(p.client, p.node, p.logger, p.reg)
-	p.running.Go(func() { reporter.Run(p.parts) })
-	loop.ReportTo(reporter, cmdline.Version())
-}
-
 func (p *process) connect() error {
 	restConfig, err := kube.Config(p.Kubeconfig)
 	if err != nil {
@@ -351,30 +340,6 @@ func (p *process) connect() error {
 	}
 	p.cluster, err = speaker.NewCluster(p.client, source, p.node, p.observe)
 	return err
-}
-
-// readLastReport reads what this node reported before its speaker started. It ignores what was before the kernel
-// started, because no connection has survived that.
-func (p *process) readLastReport(ctx context.Context) {
-	last, err := p.client.LastReportOf(ctx, p.node, time.Now().Add(-uptime()))
-	if err == nil {
-		p.last = &last
-	} else if ctx.Err() == nil {
-		const msg = "this node's previous announcements are unknown; connections may break unless another speaker remembers them"
-		level.Warn(p.logger).Log("msg", msg, "err", err)
-	}
-}
-
-// startTime is how long after its start a node may not serve yet.
-const startTime = 5 * time.Minute
-
-// uptime returns the time since the kernel started.
-func uptime() time.Duration {
-	var info unix.Sysinfo_t
-	if err := unix.Sysinfo(&info); err != nil {
-		return math.MaxInt64 // only if the kernel has no such call
-	}
-	return time.Duration(info.Uptime) * time.Second
 }
 
 // ended returns the error because of which the process ends, or nil if it was stopped.

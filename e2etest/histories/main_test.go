@@ -27,7 +27,7 @@ import (
 )
 
 // fixedSeeds are played by default, and in CI.
-var fixedSeeds = []uint64{77101, 900002, 900004, 900005, 900001, 900003}
+var fixedSeeds = []uint64{77101, 900002, 900004, 900005, 900001, 900003, 900014}
 
 // mendedSeeds once showed a fault. They are played before new seeds.
 var mendedSeeds = []uint64{900006, 900007, 671588, 900012, 900013}

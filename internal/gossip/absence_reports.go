@@ -1,12 +1,17 @@
 package gossip
 
 import (
+	"context"
+	"sync"
 	"time"
 
 	"github.com/go-kit/log/level"
 
 	"heraldlb.io/herald/internal/idle"
 )
+
+// recallTimeout limits the wait for Config.LastReports. Nobody announces the addresses meanwhile.
+const recallTimeout = time.Second
 
 // sections returns the absences for the exchange of full states. Members that join or that were separated by a
 // partition have not seen how they began. s.mu must not be held.
@@ -49,13 +54,47 @@ func (s *absences) handleReport(b []byte) error {
 // learnUnattended is the part of handleReport for an unattended node. Its probes wait longer: this member may just have
 // returned from an outage, and the report is not repeated soon, because the digest leaves such nodes out.
 func (s *absences) learnUnattended(m record) {
-	isNews := func() bool {
-		return s.wants(m.Node) && s.byNode[m.Node] == nil && len(s.members[m.Node].Health.Interfaces) == 0
-	}
-	s.verify(m, linkSettles, isNews, func() {
+	s.verify(m, linkSettles, func() bool { return s.isUnknown(m.Node) }, func() {
 		s.leaveUnattended(m, func() bool { return s.cfg.Answers(linkSettles, m.Addr) })
 		idle.Notify(s.changed)
 	})
+}
+
+// isUnknown reports whether a node is expected, and this member knows neither its interfaces nor of an absence.
+func (s *absences) isUnknown(node string) bool {
+	return s.wants(node) && s.byNode[node] == nil && len(s.members[node].Health.Interfaces) == 0
+}
+
+// recall finds the unattended nodes when all speakers have stopped at once. Otherwise the first ones to return would reset the
+// connections that the other nodes still serve. A last report can be of any age, so it counts only if its node answers.
+// s.mu must not be held.
+func (s *absences) recall(ctx context.Context) {
+	if s.cfg.LastReports == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, recallTimeout)
+	defer cancel()
+	reports := s.cfg.LastReports(ctx)
+
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.wanted {
+		health, reported := reports[p.Node]
+		if !reported {
+			continue
+		}
+		probe := s.probe(p.Node, p.Addr)
+		probing.Go(func() {
+			answers := probe.wait()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if answers && s.isUnknown(p.Node) {
+				s.leaveUnattended(record{Member: Member{Node: p.Node, Addr: p.Addr, Health: health}}, probe.wait)
+			}
+		})
+	}
 }
 
 // verify calls accept if a report is news. A member that is joining does so at once, and monitors the node afterwards. Other

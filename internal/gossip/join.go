@@ -127,6 +127,9 @@ func (j *joiner) joinAbsent(ctx context.Context) bool {
 		if !waitBriefly(ctx, j.fetchClaims) {
 			return false
 		}
+		if j.startsTheRing() {
+			j.absences.recall(ctx)
+		}
 		j.setReady(nil)
 	}
 	return true
@@ -168,6 +171,13 @@ func (j *joiner) fetchClaims() {
 // established returns the other members that are no longer starting, in random order. They know the owners. j.mu must be held.
 func (j *joiner) established() []memberlist.Address {
 	return slices.DeleteFunc(j.othersLocked(), func(m memberlist.Address) bool { return j.members[m.Name].starting })
+}
+
+// startsTheRing reports whether this member and all that it has found are starting, so that none remembers the other nodes.
+func (j *joiner) startsTheRing() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return !j.wasReady && len(j.wanted) > 0 && len(j.established()) == 0
 }
 
 // recheck makes a ready member contact its absent peers, and not be ready until it has.

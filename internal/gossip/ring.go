@@ -54,6 +54,9 @@ type Config struct {
 	RestartGrace time.Duration
 	// Detection selects how soon a member is considered dead; empty means [DetectFast].
 	Detection Detection
+	// LastReports returns what the speakers of all nodes have last reported elsewhere, by node. It is called at the start, and
+	// only if no other member can say which nodes are unattended. It can be nil.
+	LastReports func(context.Context) map[string]Health
 
 	// These are nil outside of tests and simulations. Listen opens the gossip port, and Answers replaces [probe.Answers].
 	Listen  func(netip.AddrPort) (Port, error)

@@ -13,6 +13,8 @@ import (
 	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"heraldlb.io/herald/e2etest/virtual"
 )
 
 // counting returns a logger that counts the lines of a level.
@@ -72,6 +74,73 @@ func TestPeerWithoutSpeakerIsAWarningOnlyAfterTheStart(t *testing.T) {
 		r.joiner.joinAbsent(t.Context())
 		if n := logged.Load(); n != 1 {
 			t.Errorf("%d warnings after the start, want 1", n)
+		}
+	})
+}
+
+// unattendedNames returns the names of the nodes that a member takes for unattended.
+func unattendedNames(m *member) (names []string) {
+	_, nodes := m.Nodes()
+	for _, n := range nodes {
+		names = append(names, n.Node)
+	}
+	return names
+}
+
+func TestFirstSpeakerRecallsTheNodesThatStillAnswer(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		var reads atomic.Int32
+		withReports := func(c *Config) {
+			c.LastReports = func(context.Context) map[string]Health {
+				reads.Add(1)
+				h := Health{Interfaces: eth0}
+				return map[string]Health{"first": h, "slow": h, "dead": h, "deleted": h}
+			}
+		}
+		slow, dead, unreported := n.start("slow", nil), n.start("dead", nil), n.start("unreported", nil)
+		slow.kill()
+		unreported.kill()
+		dead.crash()
+		first := n.start("first", withReports)
+		all := []Peer{first.peer, slow.peer, dead.peer, unreported.peer}
+		first.Want(all)
+		ready(t, first)
+		if got := unattendedNames(first); !slices.Equal(got, []string{"slow"}) {
+			t.Errorf("when the first member is ready, the unattended nodes are %v, want slow", got)
+		}
+		first.SetHealth(Health{Interfaces: eth0})
+
+		second := n.start("second", withReports)
+		second.Want(all)
+		ready(t, second)
+		if got := unattendedNames(second); !slices.Equal(got, []string{"slow"}) || reads.Load() != 1 {
+			t.Errorf("the second member knows of %v after %d readings of the reports, want slow after one", got, reads.Load())
+		}
+
+		back := n.startAt("slow", slow.peer.Addr, nil)
+		back.Want(all)
+		back.SetHealth(Health{Interfaces: eth0})
+		until(t, first, "the speaker is back", func([]Member) bool { return len(unattendedNames(first)) == 0 })
+	})
+}
+
+func TestFirstSpeakerDoesNotWaitLongForTheLastReports(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		other := n.start("n2", nil)
+		other.kill()
+		first := n.start("n1", func(c *Config) {
+			c.LastReports = func(ctx context.Context) map[string]Health {
+				<-ctx.Done()
+				return nil
+			}
+		})
+		began := time.Now()
+		first.Want([]Peer{other.peer})
+		ready(t, first)
+		if took := time.Since(began); took > coldStart+2*recallTimeout {
+			t.Errorf("it is ready after %v", took)
 		}
 	})
 }

@@ -79,6 +79,15 @@ func (c *Client) LastReportOf(ctx context.Context, node string, earliest time.Ti
 	return last, nil
 }
 
+// ListSpeakers reads all Speakers once.
+func (c *Client) ListSpeakers(ctx context.Context) ([]v1beta1.Speaker, error) {
+	var list v1beta1.SpeakerList
+	if err := c.awaitList(ctx, ResourceSpeakers, everything, &list); err != nil {
+		return nil, fmt.Errorf("list the Speakers: %w", err)
+	}
+	return list.Items, nil
+}
+
 // ownObjects contains the objects that a speaker writes about itself: the cached versions, or its own last writes if the cache
 // is stale.
 type ownObjects struct {

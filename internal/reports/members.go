@@ -38,15 +38,45 @@ func (r Speakers) Members(all []*v1beta1.Speaker) (out []network.Member) {
 			Unheard: len(sp.Status.Sessions) > 0 && !sp.Status.Observing && !hasSession,
 		}}
 		for _, i := range sp.Status.Interfaces {
-			link := network.LinkWorks
-			if i.Silent {
-				link = network.LinkSilent
-			}
-			m.Health.Interfaces = append(m.Health.Interfaces, network.Interface{
-				Name: i.Name, MAC: network.ParseMAC(i.MAC), ARP: i.ARP, NDP: i.NDP, Link: link, Subnets: Subnets(i),
-			})
+			m.Health.Interfaces = append(m.Health.Interfaces, interfaceOf(i))
 		}
 		out = append(out, m)
+	}
+	return out
+}
+
+// Unattended returns what other nodes need to ask a node for its connections while it has no speaker. It reports false if the node
+// has no rules that answer, or if an earlier version has written the report. Reports do not name the addresses with UDP flows, so
+// all may have some.
+func Unattended(sp *v1beta1.Speaker) (network.Health, bool) {
+	h := network.Health{Rules: network.FlowRules, Flows: network.AllAddresses()}
+	for _, i := range sp.Status.Interfaces {
+		if len(i.Addresses) > 0 { // only these tell a link from a private bridge
+			h.Interfaces = append(h.Interfaces, interfaceOf(i))
+		}
+	}
+	return h, len(h.Interfaces) > 0 && hasRules(sp)
+}
+
+// hasRules reports whether a node steers, or still has the rules of its last speaker.
+func hasRules(sp *v1beta1.Speaker) bool {
+	path := meta.FindStatusCondition(sp.Status.Conditions, v1beta1.SpeakerServicePathHealthy)
+	hasBooted := path != nil && path.Reason == v1beta1.ReasonStarting
+	starts := sp.Status.Features != nil && sp.Status.Features.Steering.State == v1beta1.FeatureStarting
+	return steers(sp) || starts && !hasBooted
+}
+
+func interfaceOf(i v1beta1.SpeakerInterface) network.Interface {
+	out := network.Interface{Name: i.Name, MAC: network.ParseMAC(i.MAC), ARP: i.ARP, NDP: i.NDP, Subnets: Subnets(i)}
+	if i.Silent {
+		out.Link = network.LinkSilent
+	}
+	for _, text := range i.Addresses {
+		if addr, _ := netip.ParseAddr(text); addr.Is4() {
+			out.IPv4 = addr
+		} else if addr.Is6() {
+			out.IPv6 = addr
+		}
 	}
 	return out
 }

@@ -190,4 +190,16 @@ var recorded = map[uint64]History{
 			{Kind: Drain, Nodes: []string{"n1"}, Ends: true},
 		},
 	},
+	// No running speaker remembers n1 when the other two have restarted. n1 still serves connections that enter at n3.
+	900014: {
+		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3"}, Services: []Service{
+			{Name: "cluster-allnodes", AllNodes: true, SameNode: true, IPv4: true, IPv6: true, Owner: "n3"},
+		}},
+		Start: State{Container: true, Pods: []string{"n1", "n3"}},
+		Events: []Event{
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n1"}},
+			{Kind: Kill, Process: Speaker, Nodes: []string{"n2", "n3"}, Settle: 10 * time.Second},
+			{Kind: Freeze, Process: Speaker, Nodes: []string{"n1"}, Ends: true},
+		},
+	},
 }
