@@ -8,14 +8,6 @@ import (
 // and the more were added, the more it does.
 type AddressFilter [32]byte
 
-// AllAddresses returns a filter that has every address.
-func AllAddresses() (f AddressFilter) {
-	for i := range f {
-		f[i] = 0xff
-	}
-	return f
-}
-
 // Add adds an address.
 func (f *AddressFilter) Add(addr netip.Addr) {
 	bit := bitOf(addr)

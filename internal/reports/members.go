@@ -46,10 +46,9 @@ func (r Speakers) Members(all []*v1beta1.Speaker) (out []network.Member) {
 }
 
 // Unattended returns what other nodes need to ask a node for its connections while it has no speaker. It reports false if the node
-// has no rules that answer, or if an earlier version has written the report. Reports do not name the addresses with UDP flows, so
-// all may have some.
+// has no rules that answer, or if an earlier version has written the report.
 func Unattended(sp *v1beta1.Speaker) (network.Health, bool) {
-	h := network.Health{Rules: network.FlowRules, Flows: network.AllAddresses()}
+	h := network.Health{Rules: network.FlowRules}
 	for _, i := range sp.Status.Interfaces {
 		if len(i.Addresses) > 0 { // only these tell a link from a private bridge
 			h.Interfaces = append(h.Interfaces, interfaceOf(i))

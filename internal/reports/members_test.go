@@ -1,13 +1,11 @@
 package reports
 
 import (
-	"net/netip"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"heraldlb.io/herald/api/v1beta1"
-	"heraldlb.io/herald/internal/network"
 )
 
 func reportOf(state v1beta1.FeatureState, interfaces ...v1beta1.SpeakerInterface) *v1beta1.Speaker {
@@ -42,14 +40,11 @@ func TestNodeWithoutASpeakerIsAskedOnlyIfItHasRules(t *testing.T) {
 	}
 }
 
-func TestNodeWithoutASpeakerIsAskedForAllFlowsOnSharedLinks(t *testing.T) {
+func TestNodeWithoutASpeakerIsAskedOnlyOnSharedLinks(t *testing.T) {
 	h, _ := Unattended(reportOf(v1beta1.FeatureActive,
 		reportedInterface("docker0", "172.17.0.0/16", "172.17.0.1"),
 		reportedInterface("eth0", "192.0.2.0/24", "192.0.2.12", "2001:db8::12"),
 	))
-	if h.Rules != network.FlowRules || !h.Flows.MayHave(netip.MustParseAddr("192.0.2.100")) {
-		t.Errorf("it is not asked for UDP flows: %+v", h)
-	}
 	lan := interfaceOf(reportedInterface("eth0", "192.0.2.0/24", "192.0.2.11"))
 	if i := lan.SameLink(h.Interfaces); i == nil || i.IPv4.String() != "192.0.2.12" || i.IPv6.String() != "2001:db8::12" {
 		t.Errorf("its interface on the LAN is %+v", i)

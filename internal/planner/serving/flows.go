@@ -41,8 +41,8 @@ func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (ou
 }
 
 // flowsAmong returns how to search for the UDP flows to an address, given the search for its TCP connections. The first packet of
-// each new flow visits all these nodes, and is lost while one of them is dead. So they are only those that report lasting flows, or
-// may be about to.
+// each new flow visits all these nodes, and is lost while one of them is dead. So they are only those that report lasting flows, may be
+// about to, or have never reported to this speaker.
 func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.Search) (out steering.Search) {
 	for _, node := range connections.Ask {
 		p := f.peers[node]
@@ -51,7 +51,7 @@ func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.
 		gaveUp := hasLeft && !reportedSince(left)
 		// A node that gets no new flows asks at no cost. When it gets a share, its rules are then ready before the first packet.
 		shares := slices.Contains(h.receivers, node) && (h.joined.IsZero() || !reportedSince(h.joined))
-		if p.rules == network.FlowRules && (p.flows.MayHave(addr) || gaveUp || shares) {
+		if p.rules == network.FlowRules && (p.mayHaveFlows(addr) || gaveUp || shares) {
 			out.Ask = append(out.Ask, node)
 		}
 	}

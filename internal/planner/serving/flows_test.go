@@ -55,6 +55,7 @@ func TestOnlyNodesWithLastingFlowsAreAsked(t *testing.T) {
 		"it has sessions":             {{0, "n3", lasting, true}, {0, "n1", lasting, true}, {cacheTime, "n1", lasting, true}, {0, "n1", nil, false}},
 		"its speaker restarts":        {{0, "n1", lasting, true}, {time.Minute, "n1", starting, true}, {time.Second, "n1", nil, false}},
 		"it restarts without flows":   {{0, "n1", nil, false}, {0, "n1", starting, false}},
+		"both speakers restart":       {{0, "n1", starting, true}, {time.Minute, "n1", starting, true}, {0, "n1", nil, false}},
 		"it restarts as the owner":    {{0, "n3", starting, true}, {0, "n1", starting, true}, {time.Minute, "n1", starting, true}},
 		"it has an earlier version":   {{0, "n3", earlier, false}, {0, "n1", earlier, false}},
 		"it reaches no pods":          {{0, "n1", flushed, false}},

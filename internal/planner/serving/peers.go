@@ -22,7 +22,7 @@ type peer struct {
 	rules network.Rules
 	// flows is what it has last reported as Flows. A speaker that starts does not know them yet.
 	flows network.AddressFilter
-	// reported is when that was last up to date.
+	// reported is when that was last up to date; zero if it has never been.
 	reported time.Time
 	// lostRules is when it reported that they are removed; zero if it never has.
 	lostRules time.Time
@@ -43,6 +43,10 @@ type peer struct {
 
 // holds returns the addresses for which the peer reports connections or flows. ICMP errors about both take the search for TCP.
 func (p peer) holds() network.AddressFilter { return p.Lingering.Or(p.flows) }
+
+// mayHaveFlows reports whether the peer may have lasting UDP flows to an address. If both speakers have just started, nothing is
+// known of that yet.
+func (p peer) mayHaveFlows(addr netip.Addr) bool { return p.reported.IsZero() || p.flows.MayHave(addr) }
 
 func (p peer) hasLostLink() bool {
 	isSilent := func(i network.Interface) bool { return i.Link == network.LinkSilent } // an island can have clients
