@@ -139,8 +139,9 @@ func (c controllers) run(ctx context.Context) {
 	// Not Leases: 100 nodes renew them 40 times a second.
 	changed, stop := c.Follow("nodes", "pods", "deployments", "daemonsets", "services", "endpointslices")
 	defer stop()
+	var nodes nodeMonitor
 	for {
-		c.watchNodes(time.Now())
+		nodes.watch(c, time.Now())
 		c.runWorkloads()
 		c.writeEndpoints()
 		c.collectGarbage()

@@ -13,8 +13,22 @@ import (
 // monitorGrace is how long a node may send no heartbeat before it is NotReady.
 const monitorGrace = 20 * time.Second
 
-// watchNodes sets nodes without recent heartbeats, and their pods, to not ready.
-func (c controllers) watchNodes(now time.Time) {
+// monitorGap is the time between two rounds that shows that the API server was stopped or frozen.
+const monitorGap = 5 * time.Second
+
+// nodeMonitor knows for how long nodes have been able to send heartbeats. Kubernetes' node controller restarts after an outage of the
+// API server, and then gives each node the whole grace again.
+type nodeMonitor struct{ began, lastRound time.Time }
+
+// watch sets nodes without recent heartbeats, and their pods, to not ready.
+func (m *nodeMonitor) watch(c controllers, now time.Time) {
+	if now.Sub(m.lastRound) > monitorGap {
+		m.began = now
+	}
+	m.lastRound = now
+	if now.Sub(m.began) < monitorGrace {
+		return
+	}
 	nodes := list[corev1.Node](c.Server, "nodes") // before the Leases, so that a node that has just become Ready has one
 	renewed := map[string]time.Time{}
 	for _, l := range list[coordinationv1.Lease](c.Server, "leases") {
