@@ -72,5 +72,8 @@ const Settling = time.Second
 // Lasting is how long a node's kernel continues to steer without a speaker. Upgrades take less.
 const Lasting = time.Minute
 
+// SearchesLast is that time for searches.
+const SearchesLast = 2 * Lasting
+
 // Settled reports whether a node that has been known for this long may serve.
 func Settled(known time.Duration) bool { return known >= Settling }

@@ -53,6 +53,15 @@ func (p Paths) Of(t Table) Paths {
 	return out
 }
 
+// SetUnattended treats all paths like those to an unattended node, until the next call of Of. That is for a node that is
+// unattended itself, and so learns of no death by gossip.
+func (p Paths) SetUnattended() {
+	for path, s := range p {
+		s.unattended = true
+		p[path] = s
+	}
+}
+
 // isDoubtful reports whether a path is new, has lost its last probe, or leads to an unattended node.
 func (s pathState) isDoubtful() bool {
 	return s.returned.IsZero() || !s.failing.IsZero() || s.unattended

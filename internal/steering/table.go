@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"time"
 
 	"heraldlb.io/herald/internal/network"
 )
@@ -43,6 +44,8 @@ type Table struct {
 	Unattended []string `json:",omitempty"`
 	// Silent are the Paths whose probes are lost. Searches skip their nodes. The container sets it.
 	Silent []Path `json:"-"`
+	// Age is the time since the speaker last sent or renewed the Table. The rules expire that much sooner. The container sets it.
+	Age time.Duration `json:"-"`
 	// RewrittenAt is a node that has seen the network rewrite packets, or empty. If there is one, the entry node serves new
 	// TCP connections, unless they have session affinity.
 	RewrittenAt string `json:",omitempty"`

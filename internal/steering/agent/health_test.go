@@ -231,6 +231,44 @@ func TestHolderIsAskedOnlyWhileProbesComeBack(t *testing.T) {
 	})
 }
 
+// No new table says that a holder has died.
+func TestContainerWithoutASpeakerSkipsAHolderThatHasDied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := tableWith("n2", "n3")
+		table.Paths = []steering.Path{{Subnet: lan, Node: "n2"}, {Subnet: lan, Node: "n3"}}
+		n2 := table.Paths[:1]
+		k := &kernel{inherits: true}
+		s := newServer(k, log.NewNopLogger())
+		go s.probePaths(t.Context())
+		s.handle(request{Table: &table}, nil)
+		began := time.Now()
+		for _, step := range []struct {
+			story  string
+			lost   []steering.Path
+			after  time.Duration
+			silent []steering.Path
+		}{
+			{"the speaker hangs", nil, 2 * overdue, nil},
+			{"n2 dies", n2, retryInterval, n2},
+			{"it was only paused", nil, retryInterval, nil},
+			{"the searches end", nil, steering.SearchesLast, nil},
+			{"nothing is probed any more", n2, time.Hour, nil},
+		} {
+			before, _ := k.last()
+			k.change(func() { k.lost = step.lost })
+			time.Sleep(step.after)
+			synctest.Wait()
+			applied, _ := k.last()
+			if !slices.Equal(applied.Silent, step.silent) {
+				t.Errorf("%s: the kernel skips %v, want %v", step.story, applied.Silent, step.silent)
+			}
+			if changed := !slices.Equal(applied.Silent, before.Silent); changed && applied.Age != time.Since(began) {
+				t.Errorf("%s: the new rules have the age %v, want %v", step.story, applied.Age, time.Since(began))
+			}
+		}
+	})
+}
+
 func TestRestartedContainerGoesOnSteering(t *testing.T) {
 	for _, inherits := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -89,7 +89,11 @@ func (s *server) notifySpeakers() {
 	}
 }
 
-// probePaths probes the paths to holders that are due after each request, and goes on while some are doubtful.
+// overdue is the age of the last renewal at which the speaker counts as away.
+const overdue = renewInterval + time.Second
+
+// probePaths probes the paths to holders that are due after each request, and goes on while some are doubtful. While the speaker is
+// away, all are: nothing else would take a dead node out of the searches, where it would swallow each new UDP flow.
 func (s *server) probePaths(ctx context.Context) {
 	var again <-chan time.Time
 	for {
@@ -99,21 +103,46 @@ func (s *server) probePaths(ctx context.Context) {
 		case <-s.pathsDue:
 		case <-again:
 		}
+		undecided := s.probeDuePaths()
 		s.mu.Lock()
-		table, due, steers := s.table, s.paths.Due(time.Now()), s.judge.Works && !s.fault.Exists()
+		hasPaths, age := len(s.paths) > 0, time.Since(s.renewed)
 		s.mu.Unlock()
-		if !steers || len(due) == 0 {
-			continue
-		}
-		lost, err := s.kernel.ProbePaths(table, due)
-		if err != nil { // a firewall's reload has removed the tables
-			continue
-		}
-		s.mu.Lock()
-		if s.concludePaths(due, lost); s.paths.Undecided() {
+		switch {
+		case undecided:
 			again = time.After(retryInterval)
+		case hasPaths && age < overdue:
+			again = time.After(overdue - age)
+		default:
+			again = nil
 		}
-		s.mu.Unlock()
+	}
+}
+
+// probeDuePaths sends one round of probes, and reports whether another must follow soon.
+func (s *server) probeDuePaths() (undecided bool) {
+	s.mu.Lock()
+	s.updatePaths()
+	table, due, steers := s.table, s.paths.Due(time.Now()), s.judge.Works && !s.fault.Exists()
+	s.mu.Unlock()
+	if !steers || len(due) == 0 {
+		return false
+	}
+	lost, err := s.kernel.ProbePaths(table, due)
+	if err != nil { // a firewall's reload has removed the tables
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.updatePaths() // after a pause of the whole node, its speaker is back by now
+	s.concludePaths(due, lost)
+	return s.paths.Undecided()
+}
+
+// updatePaths notes whether the rules go on searching without a speaker. It is called with the lock held.
+func (s *server) updatePaths() {
+	s.paths = s.paths.Of(s.table)
+	if age := time.Since(s.renewed); age >= overdue && age < steering.SearchesLast {
+		s.paths.SetUnattended()
 	}
 }
 
@@ -146,7 +175,7 @@ func (s *server) applyTable() error {
 		return s.lacks
 	}
 	table := s.table
-	table.Silent = s.paths.Silent()
+	table.Silent, table.Age = s.paths.Silent(), time.Since(s.renewed).Truncate(time.Second)
 	if !s.judge.Works {
 		table = table.Withhold()
 	} else if s.unknown {

@@ -99,8 +99,9 @@ type server struct {
 	mu          sync.Mutex
 	kernel      Kernel
 	table       steering.Table
-	tables      int // their number
-	ranges      int // how often they have changed the source ports of pods
+	renewed     time.Time // when a speaker last sent or renewed it
+	tables      int       // their number
+	ranges      int       // how often they have changed the source ports of pods
 	portUse     steering.PortUse
 	lingering   network.AddressFilter // as last read
 	unread      network.AddressFilter // addresses to which connections may linger since then
@@ -261,6 +262,9 @@ func (s *server) apply(r request) (answer response, err error) {
 	}
 	hasTable, retries := r.Table != nil, s.fault.Exists() || s.unapplied
 	renew := !hasTable && (!r.Early || retries)
+	if renew || hasTable {
+		s.renewed = time.Now()
+	}
 	if renew || hasTable && !probedAlike(s.table, *r.Table) {
 		idle.Notify(s.unprobed) // it waits for the lock
 	}

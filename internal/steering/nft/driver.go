@@ -54,7 +54,7 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 		return err
 	}
 	missedFlows := d.hasMissedFlows(t)
-	tables := rules.Steering(d.name(), t, d.kernel, time.Now().Add(d.Lasting))
+	tables := rules.Steering(d.name(), t, d.kernel, time.Now().Add(d.Lasting-t.Age))
 	if err := d.applier.Apply(tables...); err != nil {
 		requirements := rules.SteeringRequirements(d.kernel)
 		if len(t.Egress.Pods) > 0 {

@@ -681,6 +681,19 @@ func TestRulesAreRestoredAfterTheyHaveExpired(t *testing.T) {
 	}
 }
 
+// The container changes the rules by itself when probes are lost.
+func TestChangeWithoutASpeakerDoesNotProlongTheRules(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers("n1", "n2", "n3")
+	old := c.table("n1")
+	old.Age = c.drivers["n1"].Lasting + time.Second
+	c.in("n1", func() error { return c.drivers["n1"].Apply(old) })
+	if got := spread(c.connect(30)); len(got) != 1 {
+		t.Errorf("the table has expired, and connections are served by %v, want n1", got)
+	}
+}
+
 // An answer was too large for a router. The router informs the node to which it sends the address's packets. Something
 // changes the source MAC addresses, so that nodes do not recognize each other by them.
 func TestICMPErrorsReachTheServingNode(t *testing.T) {

@@ -91,7 +91,7 @@ const deadlineChain, searchDeadlineChain = "deadline", "search-deadline"
 
 // deadlines has for each of these chains how long after the deadline it ends the rules. Searches go on for longer, because the
 // node has passed on new connections until then. They would be reset before its addresses have moved.
-var deadlines = map[string]time.Duration{deadlineChain: 0, searchDeadlineChain: steering.Lasting}
+var deadlines = map[string]time.Duration{deadlineChain: 0, searchDeadlineChain: steering.SearchesLast - steering.Lasting}
 
 // until returns a rule that accepts all packets after one of the deadlines.
 func (b *builder) until(chain string) Rule {
