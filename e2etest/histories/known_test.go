@@ -29,13 +29,6 @@ var knownFaults = []knownFault{{
 		return v.is(unreported) && v.service.Local && step.After.Frozen(plan.Speaker) && !step.After.Serves()
 	},
 }, {
-	letter: "D", seed: 900009,
-	what: "with AllNodes, connections of a lost node hang instead of being reset while the speaker of a third node is frozen",
-	explains: func(v violation, step plan.Step, _ plan.Cluster) bool {
-		losesNode := step.Disconnects() && !step.Ends
-		return v.is(hangs) && v.service.AllNodes && losesNode && step.Before.Container && step.Before.Frozen(plan.Speaker)
-	},
-}, {
 	letter: "E", seed: 900010, plain: true,
 	what: "heraldctl status calls a Service reachable while all speakers are frozen",
 	explains: func(v violation, step plan.Step, c plan.Cluster) bool {

@@ -129,7 +129,7 @@ var recorded = map[uint64]History{
 			{Kind: Freeze, Process: Speaker, Nodes: []string{"n2", "n3"}, Ends: true},
 		},
 	},
-	// Known fault D: connections of n2 hang after its death, also those that enter at n3, which is sound.
+	// The container of n1 must find out without its speaker that n2 has died. Its searches would leave the clients of n2 hanging.
 	900009: {
 		Cluster: Cluster{Nodes: []string{"n1", "n2", "n3", "n4"}, Services: []Service{
 			{Name: "local-allnodes", Local: true, AllNodes: true, IPv4: true, IPv6: true, Owner: "n3"},
