@@ -101,6 +101,25 @@ func (s pathState) after(lost bool, now time.Time) pathState {
 	return s
 }
 
+// PathsToNeighbors returns the paths to the Neighbors.
+func (t Table) PathsToNeighbors() (out []Path) {
+	for _, n := range t.Neighbors {
+		for _, node := range n.Nodes {
+			out = append(out, Path{n.Subnet, node})
+		}
+	}
+	return out
+}
+
+// OnWorkingSubnets returns the probed paths on whose subnet any probe has come back. On the others, this node may be cut off itself.
+func OnWorkingSubnets(probed, lost []Path) []Path {
+	works := map[Subnet]bool{}
+	for _, path := range probed {
+		works[path.Subnet] = works[path.Subnet] || !slices.Contains(lost, path)
+	}
+	return slices.DeleteFunc(slices.Clone(probed), func(path Path) bool { return !works[path.Subnet] })
+}
+
 // Silent returns the paths on which holders must not be asked.
 func (p Paths) Silent() []Path { return p.where(func(s pathState) bool { return s.silent }) }
 

@@ -231,12 +231,13 @@ func TestHolderIsAskedOnlyWhileProbesComeBack(t *testing.T) {
 	})
 }
 
-// No new table says that a holder has died.
+// No new table says that the holder n2 has died. n3 is only a neighbor.
 func TestContainerWithoutASpeakerSkipsAHolderThatHasDied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := tableWith("n2", "n3")
-		table.Paths = []steering.Path{{Subnet: lan, Node: "n2"}, {Subnet: lan, Node: "n3"}}
-		n2 := table.Paths[:1]
+		all := table.PathsToNeighbors()
+		n2 := all[:1]
+		table.Paths = n2
 		k := &kernel{inherits: true}
 		s := newServer(k, log.NewNopLogger())
 		go s.probePaths(t.Context())
@@ -249,6 +250,7 @@ func TestContainerWithoutASpeakerSkipsAHolderThatHasDied(t *testing.T) {
 			silent []steering.Path
 		}{
 			{"the speaker hangs", nil, 2 * overdue, nil},
+			{"this node is cut off", all, 2 * steering.Patience, nil},
 			{"n2 dies", n2, retryInterval, n2},
 			{"it was only paused", nil, retryInterval, nil},
 			{"the searches end", nil, steering.SearchesLast, nil},

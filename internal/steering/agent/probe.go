@@ -121,11 +121,14 @@ func (s *server) probePaths(ctx context.Context) {
 // probeDuePaths sends one round of probes, and reports whether another must follow soon.
 func (s *server) probeDuePaths() (undecided bool) {
 	s.mu.Lock()
-	s.updatePaths()
+	alone := s.updatePaths()
 	table, due, steers := s.table, s.paths.Due(time.Now()), s.judge.Works && !s.fault.Exists()
 	s.mu.Unlock()
 	if !steers || len(due) == 0 {
 		return false
+	}
+	if alone { // they show whether this node's own link works
+		due = append(due, table.PathsToNeighbors()...)
 	}
 	lost, err := s.kernel.ProbePaths(table, due)
 	if err != nil { // a firewall's reload has removed the tables
@@ -133,17 +136,23 @@ func (s *server) probeDuePaths() (undecided bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.updatePaths() // after a pause of the whole node, its speaker is back by now
+	if s.updatePaths() { // after a pause of the whole node, its speaker is back by now
+		due = steering.OnWorkingSubnets(due, lost)
+	}
 	s.concludePaths(due, lost)
 	return s.paths.Undecided()
 }
 
-// updatePaths notes whether the rules go on searching without a speaker. It is called with the lock held.
-func (s *server) updatePaths() {
+// updatePaths reports whether the rules go on searching without a speaker, and notes that in the paths. It is called with the
+// lock held.
+func (s *server) updatePaths() (alone bool) {
+	age := time.Since(s.renewed)
+	alone = age >= overdue && age < steering.SearchesLast
 	s.paths = s.paths.Of(s.table)
-	if age := time.Since(s.renewed); age >= overdue && age < steering.SearchesLast {
+	if alone {
 		s.paths.SetUnattended()
 	}
+	return alone
 }
 
 // concludePaths adds the outcome of a round. If other paths are silent then, it changes the rules. It is called with the lock held.
