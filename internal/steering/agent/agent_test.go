@@ -498,7 +498,7 @@ func (k *largeKernel) Packets() (steering.Packets, error) {
 func TestCountersOfManyRulesAreReadSeldom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &largeKernel{kernel: &kernel{}}
-		s := &server{kernel: k, tables: 1}
+		s := &server{kernel: k, renewed: time.Now()}
 		for range 12 { // a minute
 			if answer, err := s.apply(request{}); err != nil || answer.Packets.Steered["n2"] != 7 {
 				t.Errorf("%+v, %v", answer, err)

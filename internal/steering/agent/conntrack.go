@@ -93,7 +93,7 @@ func (s *server) updateLingering(ctx context.Context) {
 	var next time.Time // no reading before this time
 	for waitToRead(ctx, s.stopped, time.After(lingeringInterval), next) {
 		s.mu.Lock()
-		table, steers := s.table, s.tables > 0 && !s.fault.Exists()
+		table, steers := s.table, !s.renewed.IsZero() && !s.fault.Exists()
 		s.mu.Unlock()
 		if !steers {
 			continue

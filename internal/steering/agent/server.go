@@ -99,8 +99,7 @@ type server struct {
 	mu          sync.Mutex
 	kernel      Kernel
 	table       steering.Table
-	renewed     time.Time // when a speaker last sent or renewed it
-	tables      int       // their number
+	renewed     time.Time // when a speaker last sent or renewed it; zero until the first one
 	ranges      int       // how often they have changed the source ports of pods
 	portUse     steering.PortUse
 	lingering   network.AddressFilter // as last read
@@ -262,9 +261,6 @@ func (s *server) apply(r request) (answer response, err error) {
 	}
 	hasTable, retries := r.Table != nil, s.fault.Exists() || s.unapplied
 	renew := !hasTable && (!r.Early || retries)
-	if renew || hasTable {
-		s.renewed = time.Now()
-	}
 	if renew || hasTable && !probedAlike(s.table, *r.Table) {
 		idle.Notify(s.unprobed) // it waits for the lock
 	}
@@ -274,8 +270,11 @@ func (s *server) apply(r request) (answer response, err error) {
 	if len(s.paths) > 0 {
 		idle.Notify(s.pathsDue)
 	}
-	if s.tables == 0 { // the speaker only says that it leaves
+	if s.renewed.IsZero() { // the speaker only says that it leaves
 		return answer, nil
+	}
+	if renew {
+		s.renewed = time.Now()
 	}
 	if hasTable || retries || renew && s.renew() != nil {
 		err = s.applyTable()
@@ -318,7 +317,7 @@ func (s *server) setTable(t steering.Table) {
 		idle.Notify(s.podsChanged)
 	}
 	s.table, s.paths = t, s.paths.Of(t)
-	s.tables++
+	s.renewed = time.Now()
 	if len(s.table.Egress.Addresses) > 0 {
 		idle.Notify(s.egress)
 	}
