@@ -224,6 +224,9 @@ func (a *attributes) rangeElements(e ruleset.Element) {
 
 func (a *attributes) element(e ruleset.Element) {
 	a.nest(unix.NFTA_SET_ELEM_KEY, func(a *attributes) { a.Bytes(unix.NFTA_DATA_VALUE, []byte(e.Key.Bytes)) })
+	if e.Timeout > 0 {
+		a.Uint64(unix.NFTA_SET_ELEM_TIMEOUT, uint64(e.Timeout.Milliseconds()))
+	}
 	switch data := e.Data.(type) {
 	case ruleset.Value:
 		a.nest(unix.NFTA_SET_ELEM_DATA, func(a *attributes) { a.Bytes(unix.NFTA_DATA_VALUE, []byte(data.Bytes)) })

@@ -1,11 +1,10 @@
 package netfilter
 
 import (
+	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
 	"heraldlb.io/herald/internal/ruleset"
@@ -13,20 +12,24 @@ import (
 
 // AddKeys adds keys to a dynamic set of the kernel's table, as a rule does with ruleset.Add.
 func AddKeys(t ruleset.Table, set string, keys []ruleset.Value, timeout time.Duration) error {
-	var b batch
-	for some := range slices.Chunk(keys, maxElements) {
-		b.add(unix.NFT_MSG_NEWSETELEM, netlink.Create, t, subject{"elements of the set", set}, func(a *attributes) {
-			a.String(unix.NFTA_SET_ELEM_LIST_SET, set)
-			a.nest(unix.NFTA_SET_ELEM_LIST_ELEMENTS, func(a *attributes) {
-				for _, key := range some {
-					a.nest(unix.NFTA_LIST_ELEM, func(a *attributes) {
-						a.element(ruleset.Element{Key: key})
-						a.Uint64(unix.NFTA_SET_ELEM_TIMEOUT, uint64(timeout.Milliseconds()))
-					})
-				}
-			})
-		})
+	return changeKeys(unix.NFT_MSG_NEWSETELEM, t, set, keys, timeout)
+}
+
+// DeleteKeys deletes keys from such a set. It does nothing if one of them has just expired, or the table is gone.
+func DeleteKeys(t ruleset.Table, set string, keys []ruleset.Value) error {
+	if err := changeKeys(unix.NFT_MSG_DELSETELEM, t, set, keys, 0); !errors.Is(err, unix.ENOENT) {
+		return err
 	}
+	return nil
+}
+
+func changeKeys(kind int, t ruleset.Table, set string, keys []ruleset.Value, timeout time.Duration) error {
+	elements := make([]ruleset.Element, len(keys))
+	for i, key := range keys {
+		elements[i] = ruleset.Element{Key: key, Timeout: timeout}
+	}
+	var b batch
+	b.elements(kind, t, ruleset.Set{Name: set}, 0, elements)
 	c := &conn{}
 	defer c.close()
 	if err := c.commit(&b); err != nil {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Family is the address family of a table.
@@ -160,6 +161,8 @@ type Set struct {
 type Element struct {
 	Key  Value
 	Data fmt.Stringer // a Value or a Verdict; nil in a set
+	// Timeout is only for an element that is added to a dynamic set.
+	Timeout time.Duration
 }
 
 func (e Element) String() string {
