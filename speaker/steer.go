@@ -191,11 +191,16 @@ func (k *kernel) Unanswered(t steering.Table) error {
 	return privilege.With(privilege.NetAdmin, func() error { return k.unanswered.Forget(t) })
 }
 
-func (k *kernel) Count(t steering.Table, lasting network.AddressFilter) (int, error) {
-	if t.EndsKept {
-		return asAdmin(func() (int, error) { return reset.Left(t) })
-	}
-	return asAdmin(func() (int, error) { return conntrack.Count(t, lasting) })
+func (k *kernel) Count(t steering.Table) (int, error) {
+	return asAdmin(func() (int, error) {
+		if err := k.driver.ForgetEndedFlows(); err != nil {
+			return 0, err
+		}
+		if t.EndsKept {
+			return reset.Left(t)
+		}
+		return conntrack.Count(t, k.driver.Flows())
+	})
 }
 
 func (k *kernel) Flows() (flows network.AddressFilter) {

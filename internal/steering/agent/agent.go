@@ -81,8 +81,8 @@ type Kernel interface {
 	// PortUse returns how connections of pods to the outside use source ports. It may take long, and runs at the same time as other methods.
 	PortUse(steering.Table) (steering.PortUse, error)
 	// Count returns the number of TCP connections and UDP sessions that this node serves. With Table.EndsKept, only what ResetAll
-	// resets counts.
-	Count(t steering.Table, flows network.AddressFilter) (int, error)
+	// resets counts. It also removes those addresses from Flows whose flows have all ended.
+	Count(steering.Table) (int, error)
 	// Lingering returns the addresses to which this node has connections although it serves no new ones. Like PortUse, it may take long.
 	Lingering(steering.Table) (network.AddressFilter, error)
 	// Flows returns the addresses to which this node has lasting UDP flows. It is fast.

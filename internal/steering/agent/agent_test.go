@@ -109,7 +109,7 @@ func (k *kernel) Packets() (steering.Packets, error) {
 	return steering.Packets{Steered: map[string]uint64{"n2": 7}}, nil
 }
 
-func (k *kernel) Count(steering.Table, network.AddressFilter) (int, error) { return 5, nil }
+func (k *kernel) Count(steering.Table) (int, error) { return 5, nil }
 
 // Lingering has connections to all addresses until they end.
 func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {

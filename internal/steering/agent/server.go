@@ -283,20 +283,21 @@ func (s *server) apply(r request) (answer response, err error) {
 		answer.Packets = s.packets
 	}
 	answer.PortUse = s.portUse
-	if err == nil {
-		answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
-		answer.Flows = s.kernel.Flows()
-	}
 	if r.Recount {
 		s.count = reading{}
 	}
-	if r.Count && err == nil {
+	if err != nil {
+		return answer, err
+	}
+	if r.Count {
 		err = s.count.read(connectionsPause, func() (err error) {
-			s.connections, err = s.kernel.Count(s.table, answer.Flows)
+			s.connections, err = s.kernel.Count(s.table)
 			return err
 		})
 		answer.Connections = s.connections
 	}
+	answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
+	answer.Flows = s.kernel.Flows() // the count may have changed them
 	return answer, err
 }
 

@@ -1,7 +1,6 @@
 package conntrack
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -17,14 +16,14 @@ import (
 const idleTime = 30 * time.Second
 
 // WithFlows returns those addresses of Table.UDP to which this node has a flow that may be a session.
-func WithFlows(t steering.Table) ([]netip.Addr, error) {
+func WithFlows(t steering.Table) (map[netip.Addr]bool, error) {
 	found := map[netip.Addr]bool{}
 	err := entries(false, func(e entry, _ []byte) {
 		if e.isFlowTo(t) {
 			found[e.to.Addr()] = true
 		}
 	})
-	return slices.Collect(maps.Keys(found)), err
+	return found, err
 }
 
 // ForgetFlows removes the UDP flows to the addresses in Table.Kept. Other nodes then serve their next packets.

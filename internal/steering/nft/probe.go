@@ -80,10 +80,7 @@ type prober struct {
 }
 
 func (p prober) ipTable() ruleset.Table {
-	if p.to.Is4() {
-		return ruleset.Table{Family: ruleset.IPv4, Name: p.name}
-	}
-	return ruleset.Table{Family: ruleset.IPv6, Name: p.name}
+	return ruleset.Table{Family: familyOf(p.to.Is4()), Name: p.name}
 }
 
 // send sends a probe, and returns its socket.
