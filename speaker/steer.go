@@ -134,6 +134,11 @@ func (k *kernel) Inherits() bool {
 	return does && err == nil
 }
 
+func (k *kernel) Asks(path steering.Path) bool {
+	does, err := asAdmin(func() (bool, error) { return k.driver.Asks(path), nil })
+	return does && err == nil
+}
+
 func (k *kernel) Probe(t steering.Table) (steering.Outcome, error) {
 	return asAdmin(func() (steering.Outcome, error) { return k.driver.Probe(t) })
 }

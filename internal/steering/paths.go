@@ -33,6 +33,7 @@ const (
 //	new ── probes are lost for firstPatience ──> silent
 //
 // Nobody restores the rules of an unattended node, and it is often under maintenance. It is probed all the time, and gets no patience.
+// Searches do not begin to ask it before a probe has come back: without rules, it would reset the connections of the nodes after it.
 type Paths map[Path]pathState
 
 type pathState struct {
@@ -40,26 +41,19 @@ type pathState struct {
 	failing    time.Time // since when probes are lost; zero if they are not
 	silent     bool
 	unattended bool
+	unproven   bool // it is skipped until a probe has come back
 }
 
-// Of returns the state of a Table's paths, and forgets all others.
-func (p Paths) Of(t Table) Paths {
+// Of returns the state of a Table's paths, and forgets all others. isUsed reports whether the present rules ask on a path.
+func (p Paths) Of(t Table, isUsed func(Path) bool) Paths {
 	out := make(Paths, len(t.Paths))
 	for _, path := range t.Paths {
-		s := p[path]
+		s, known := p[path]
 		s.unattended = slices.Contains(t.Unattended, path.Node)
+		s.unproven = s.unattended && (s.unproven || !known && !isUsed(path))
 		out[path] = s
 	}
 	return out
-}
-
-// SetUnattended treats all paths like those to an unattended node, until the next call of Of. That is for a node that is
-// unattended itself, and so learns of no death by gossip.
-func (p Paths) SetUnattended() {
-	for path, s := range p {
-		s.unattended = true
-		p[path] = s
-	}
 }
 
 // isDoubtful reports whether a path is new, has lost its last probe, or leads to an unattended node.
@@ -80,8 +74,25 @@ func (p Paths) Due(now time.Time) []Path {
 // Add adds the outcome of a round.
 func (p Paths) Add(probed, lost []Path, now time.Time) {
 	for _, path := range probed {
-		if s, isUsed := p[path]; isUsed {
+		if s, exists := p[path]; exists {
 			p[path] = s.after(slices.Contains(lost, path), now)
+		}
+	}
+}
+
+// AddAlone is like Add, for a node that has no speaker, and so learns of no death by gossip. A path that loses its probes is silent at
+// once if others on its subnet work. If none does, this node may be cut off itself, so the round counts only for unattended nodes.
+func (p Paths) AddAlone(probed, lost []Path, now time.Time) {
+	works := map[Subnet]bool{}
+	for _, path := range probed {
+		works[path.Subnet] = works[path.Subnet] || !slices.Contains(lost, path)
+	}
+	for _, path := range probed {
+		if s, exists := p[path]; exists && (works[path.Subnet] || s.unattended) {
+			isLost := slices.Contains(lost, path)
+			s = s.after(isLost, now)
+			s.silent = isLost
+			p[path] = s
 		}
 	}
 }
@@ -111,17 +122,13 @@ func (t Table) PathsToNeighbors() (out []Path) {
 	return out
 }
 
-// OnWorkingSubnets returns the probed paths on whose subnet any probe has come back. On the others, this node may be cut off itself.
-func OnWorkingSubnets(probed, lost []Path) []Path {
-	works := map[Subnet]bool{}
-	for _, path := range probed {
-		works[path.Subnet] = works[path.Subnet] || !slices.Contains(lost, path)
-	}
-	return slices.DeleteFunc(slices.Clone(probed), func(path Path) bool { return !works[path.Subnet] })
-}
-
-// Silent returns the paths on which holders must not be asked.
+// Silent returns the paths whose probes are lost.
 func (p Paths) Silent() []Path { return p.where(func(s pathState) bool { return s.silent }) }
+
+// Skipped returns the paths on which holders must not be asked.
+func (p Paths) Skipped() []Path {
+	return p.where(func(s pathState) bool { return s.silent || s.unproven })
+}
 
 // where returns some of the paths, sorted.
 func (p Paths) where(is func(pathState) bool) []Path {

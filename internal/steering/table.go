@@ -42,8 +42,8 @@ type Table struct {
 	Paths []Path `json:",omitempty"`
 	// Unattended are the nodes that answer, but have no speaker.
 	Unattended []string `json:",omitempty"`
-	// Silent are the Paths whose probes are lost. Searches skip their nodes. The container sets it.
-	Silent []Path `json:"-"`
+	// Skipped are the Paths that are not known to work. Searches skip their nodes. The container sets it.
+	Skipped []Path `json:"-"`
 	// Age is the time since the speaker last sent or renewed the Table. The rules expire that much sooner. The container sets it.
 	Age time.Duration `json:"-"`
 	// RewrittenAt is a node that has seen the network rewrite packets, or empty. If there is one, the entry node serves new

@@ -60,6 +60,8 @@ type Kernel interface {
 	Apply(steering.Table) error
 	// Inherits reports whether the kernel steers with the rules of an earlier server.
 	Inherits() bool
+	// Asks reports whether the present rules, also those of an earlier server, know the node of a path and do not skip it.
+	Asks(steering.Path) bool
 	// Probe sends probes through the rules of a Table. It runs at the same time as other methods.
 	Probe(steering.Table) (steering.Outcome, error)
 	// ProbePaths probes some of the Table's paths, and returns those that do not work. It runs at the same time as other methods.

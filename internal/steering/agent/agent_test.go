@@ -64,6 +64,8 @@ func (k *kernel) Apply(t steering.Table) error {
 
 func (k *kernel) Inherits() bool { return k.inherits }
 
+func (k *kernel) Asks(steering.Path) bool { return k.inherits }
+
 func (k *kernel) Probe(steering.Table) (steering.Outcome, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

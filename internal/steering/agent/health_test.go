@@ -224,8 +224,8 @@ func TestHolderIsAskedOnlyWhileProbesComeBack(t *testing.T) {
 			k.change(func() { k.lost = step.lost })
 			s := p.after(step.after)
 			applied, _ := k.last()
-			if !slices.Equal(applied.Silent, step.silent) || !s.Steers() || s.NotAsked != steering.NotAsked(step.silent) {
-				t.Errorf("%s: the kernel skips %v, and the speaker knows %+v", step.story, applied.Silent, s)
+			if !slices.Equal(applied.Skipped, step.silent) || !s.Steers() || s.NotAsked != steering.NotAsked(step.silent) {
+				t.Errorf("%s: the kernel skips %v, and the speaker knows %+v", step.story, applied.Skipped, s)
 			}
 		}
 	})
@@ -261,12 +261,30 @@ func TestContainerWithoutASpeakerSkipsAHolderThatHasDied(t *testing.T) {
 			time.Sleep(step.after)
 			synctest.Wait()
 			applied, _ := k.last()
-			if !slices.Equal(applied.Silent, step.silent) {
-				t.Errorf("%s: the kernel skips %v, want %v", step.story, applied.Silent, step.silent)
+			if !slices.Equal(applied.Skipped, step.silent) {
+				t.Errorf("%s: the kernel skips %v, want %v", step.story, applied.Skipped, step.silent)
 			}
-			if changed := !slices.Equal(applied.Silent, before.Silent); changed && applied.Age != time.Since(began) {
+			if changed := !slices.Equal(applied.Skipped, before.Skipped); changed && applied.Age != time.Since(began) {
 				t.Errorf("%s: the new rules have the age %v, want %v", step.story, applied.Age, time.Since(began))
 			}
+		}
+	})
+}
+
+// The cluster has two nodes, so no third one shows whether this one is cut off.
+func TestContainerWithoutASpeakerSkipsAnUnattendedHolderThatHasLostItsRules(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := tableWith("n2")
+		table.Paths, table.Unattended = table.PathsToNeighbors(), []string{"n2"}
+		k := &kernel{inherits: true}
+		s := newServer(k, log.NewNopLogger())
+		go s.probePaths(t.Context())
+		s.handle(request{Table: &table}, nil)
+		time.Sleep(2 * overdue)
+		k.change(func() { k.lost = table.Paths })
+		time.Sleep(2 * retryInterval)
+		if applied, _ := k.last(); !slices.Equal(applied.Skipped, table.Paths) {
+			t.Errorf("the kernel skips %v", applied.Skipped)
 		}
 	})
 }

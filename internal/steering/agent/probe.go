@@ -77,7 +77,7 @@ func (s *server) conclude(o steering.Outcome) {
 		level.Warn(s.logger).Log("msg", "steering does not work for some clients: optional moves stop", "err", steering.Rewritten(s.table.Self))
 	}
 	if s.judge.Works != before.Works {
-		s.unknown, s.paths = true, steering.Paths{}.Of(s.table)
+		s.unknown, s.paths = true, steering.Paths{}.Of(s.table, s.kernel.Asks)
 		_ = s.applyTable() // after an error, the next request applies it again
 	}
 	s.notifySpeakers()
@@ -121,14 +121,13 @@ func (s *server) probePaths(ctx context.Context) {
 // probeDuePaths sends one round of probes, and reports whether another must follow soon.
 func (s *server) probeDuePaths() (undecided bool) {
 	s.mu.Lock()
-	alone := s.updatePaths()
 	table, due, steers := s.table, s.paths.Due(time.Now()), s.judge.Works && !s.fault.Exists()
+	if s.isAlone() && len(table.Paths) > 0 {
+		due = slices.Concat(table.Paths, table.PathsToNeighbors()) // the neighbors show whether this node's own link works
+	}
 	s.mu.Unlock()
 	if !steers || len(due) == 0 {
 		return false
-	}
-	if alone { // they show whether this node's own link works
-		due = append(due, table.PathsToNeighbors()...)
 	}
 	lost, err := s.kernel.ProbePaths(table, due)
 	if err != nil { // a firewall's reload has removed the tables
@@ -136,38 +135,35 @@ func (s *server) probeDuePaths() (undecided bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.updatePaths() { // after a pause of the whole node, its speaker is back by now
-		due = steering.OnWorkingSubnets(due, lost)
-	}
 	s.concludePaths(due, lost)
-	return s.paths.Undecided()
+	return s.isAlone() || s.paths.Undecided()
 }
 
-// updatePaths reports whether the rules go on searching without a speaker, and notes that in the paths. It is called with the
-// lock held.
-func (s *server) updatePaths() (alone bool) {
+// isAlone reports whether the rules go on searching without a speaker. It is called with the lock held.
+func (s *server) isAlone() bool {
 	age := time.Since(s.renewed)
-	alone = age >= overdue && age < steering.SearchesLast
-	s.paths = s.paths.Of(s.table)
-	if alone {
-		s.paths.SetUnattended()
-	}
-	return alone
+	return age >= overdue && age < steering.SearchesLast
 }
 
-// concludePaths adds the outcome of a round. If other paths are silent then, it changes the rules. It is called with the lock held.
+// concludePaths adds the outcome of a round. If other paths are skipped then, it changes the rules. It is called with the lock held.
 func (s *server) concludePaths(probed, lost []steering.Path) {
-	before := s.paths.Silent()
-	s.paths.Add(probed, lost, time.Now())
+	skipped, wasSilent := s.paths.Skipped(), s.paths.Silent()
+	if s.isAlone() { // after a pause of the whole node, its speaker is back by now
+		s.paths.AddAlone(probed, lost, time.Now())
+	} else {
+		s.paths.Add(probed, lost, time.Now())
+	}
+	if !slices.Equal(skipped, s.paths.Skipped()) {
+		_ = s.applyTable() // after an error, the next request applies it again
+	}
 	switch silent := s.paths.Silent(); {
-	case slices.Equal(before, silent):
+	case slices.Equal(wasSilent, silent):
 		return
 	case len(silent) > 0:
 		level.Warn(s.logger).Log("msg", "some nodes are not asked for their connections", "err", steering.NotAsked(silent))
 	default:
 		level.Info(s.logger).Log("msg", "all nodes are asked for their connections again")
 	}
-	_ = s.applyTable() // after an error, the next request applies it again
 	s.notifySpeakers()
 }
 
@@ -184,7 +180,7 @@ func (s *server) applyTable() error {
 		return s.lacks
 	}
 	table := s.table
-	table.Silent, table.Age = s.paths.Silent(), time.Since(s.renewed).Truncate(time.Second)
+	table.Skipped, table.Age = s.paths.Skipped(), time.Since(s.renewed).Truncate(time.Second)
 	if !s.judge.Works {
 		table = table.Withhold()
 	} else if s.unknown {

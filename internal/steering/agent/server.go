@@ -317,7 +317,7 @@ func (s *server) setTable(t steering.Table) {
 	if len(t.Kept) > 0 && (t.EndsKept != s.table.EndsKept || !reflect.DeepEqual(t.Kept, s.table.Kept)) {
 		idle.Notify(s.podsChanged)
 	}
-	s.table, s.paths = t, s.paths.Of(t)
+	s.table, s.paths = t, s.paths.Of(t, s.kernel.Asks)
 	s.renewed = time.Now()
 	if len(s.table.Egress.Addresses) > 0 {
 		idle.Notify(s.egress)

@@ -45,6 +45,14 @@ func (d *Driver) ProbePaths(t steering.Table, paths []steering.Path) (lost []ste
 	return slices.Collect(maps.Keys(r.waiting)), nil
 }
 
+// Asks reports whether the kernel's tables know the node of a path, and do not skip it. They may be those of an earlier process.
+func (d *Driver) Asks(path steering.Path) bool {
+	table := ruleset.Table{Family: familyOf(path.IPv4), Name: d.name()}
+	knows, _ := netfilter.HasChain(table, rules.PeerChain(path.Node)) // Apply reports errors
+	skips, _ := netfilter.HasChain(table, rules.SkipChain(path.Node))
+	return knows && !skips
+}
+
 // pathRound is a round of probes. Their source ports tell them apart.
 type pathRound struct {
 	waiting map[steering.Path]prober

@@ -38,12 +38,23 @@ func TestHolderThatSendsNothingBackIsFoundAndSkipped(t *testing.T) {
 	c.nft("n1", "flush ruleset")
 	c.withoutPod("n1")
 	table := c.table("n3")
-	if table.Silent = c.lostPaths("eth0"); fmt.Sprint(table.Silent) != "[{{eth0 true} n1} {{eth0 false} n1}]" {
-		t.Errorf("n1 has no rules, and probes are lost on %v", table.Silent)
+	if table.Skipped = c.lostPaths("eth0"); fmt.Sprint(table.Skipped) != "[{{eth0 true} n1} {{eth0 false} n1}]" {
+		t.Errorf("n1 has no rules, and probes are lost on %v", table.Skipped)
 	}
 	c.in("n3", func() error { return c.drivers["n3"].Apply(table) })
 	c.owned("n3")
 	c.expect("alive", "the address has moved", conns)
+
+	c.in("n3", func() error {
+		for node, want := range map[string]bool{"n1": false, "n2": true, "unknown": false} {
+			for _, v4 := range []bool{true, false} {
+				if path := (steering.Path{Subnet: steering.Subnet{IPv4: v4}, Node: node}); new(Driver).Asks(path) != want {
+					t.Errorf("the next container would ask on %v: %t, want %t", path, !want, want)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // The nodes share only their second network. IPv6 has no rp_filter.

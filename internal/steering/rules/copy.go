@@ -15,9 +15,12 @@ import (
 // fragmentable is the bit in the priority of a copy whose packet did not have Don't Fragment.
 const fragmentable = 1 << 31
 
+// PeerChain returns the name of the chain that sends packets to a node. It exists for each node that the rules know.
+func PeerChain(node string) string { return identifier("to", node) }
+
 // passTo returns the verdict that sends a packet to a node.
 func (s search) passTo(node string) Verdict {
-	return Goto(s.chain(identifier("to", node), func() []Rule { return s.copyTo(node, Drop) }))
+	return Goto(s.chain(PeerChain(node), func() []Rule { return s.copyTo(node, Drop) }))
 }
 
 // copyTo returns the rules that send a copy of a packet to a node. It stays on the link on which it has arrived, because the node

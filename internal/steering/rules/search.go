@@ -89,7 +89,19 @@ func (n node) addSearch(b *builder, v version) {
 	}
 	s.addProbes()
 	s.hideFromIPVS()
+	s.noteSkipped()
 	s.changed() // it keeps its elements while the node does not search
+}
+
+// SkipChain returns the name of an empty chain, which tells the next process that searches skip a node.
+func SkipChain(node string) string { return identifier("skip", node) }
+
+func (s search) noteSkipped() {
+	for _, p := range s.Skipped {
+		if p.IPv4 == (s.version == four) {
+			s.chain(SkipChain(p.Node), func() []Rule { return nil })
+		}
+	}
 }
 
 // named returns the name of a chain or a memory for the protocol.
@@ -239,7 +251,7 @@ func (s search) macsOf(node string) (out []network.MAC) {
 func (s search) reachable(one steering.Search) steering.Search {
 	unreachable := func(node string) bool {
 		leadsThere := func(p steering.Path) bool { return p.Node == node && p.IPv4 == (s.version == four) }
-		return len(s.unfiltered(node)) == 0 || slices.ContainsFunc(s.Silent, leadsThere)
+		return len(s.unfiltered(node)) == 0 || slices.ContainsFunc(s.Skipped, leadsThere)
 	}
 	out := steering.Search{
 		Ask:  slices.DeleteFunc(slices.Clone(one.Ask), unreachable),
