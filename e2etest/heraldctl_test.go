@@ -35,13 +35,19 @@ var buildHeraldctl = sync.OnceValues(func() (string, error) { return suite.Progr
 // heraldctl returns a function that runs heraldctl.
 func heraldctl(t *testing.T) heraldctlFunc {
 	t.Helper()
+	return heraldctlOn(t, cluster)
+}
+
+// heraldctlOn is like heraldctl, for a test with a lab of its own.
+func heraldctlOn(t *testing.T, l *lab.Lab) heraldctlFunc {
+	t.Helper()
 	program, err := buildHeraldctl()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return func(t *testing.T, args ...string) (out string, code int) {
 		t.Helper()
-		cmd := cluster.Command(t.Context(), lab.CP, program, append([]string{"--kubeconfig", cluster.Kubeconfig()}, args...)...)
+		cmd := l.Command(t.Context(), lab.CP, program, append([]string{"--kubeconfig", l.Kubeconfig()}, args...)...)
 		output, err := cmd.CombinedOutput()
 		var failed *exec.ExitError
 		if err != nil && !errors.As(err, &failed) {
