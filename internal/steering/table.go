@@ -94,6 +94,14 @@ func (s Set) ForTCP() []Node {
 	return s.TCP
 }
 
+// ForUDP returns the nodes that serve new UDP flows.
+func (s Set) ForUDP() []Node {
+	if s.UDP == nil {
+		return s.Nodes
+	}
+	return s.UDP
+}
+
 // Name returns a name that depends only on the content of the set.
 func (s Set) Name() string {
 	h := fnv.New64a()

@@ -31,10 +31,10 @@ func (h *flowHolders) update(self string, receivers []string, peers map[string]p
 
 // flowReceivers returns the nodes that can get new UDP flows to an address; sorted. With distribution AllNodes, entry nodes do not.
 func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (out []string) {
-	if set.UDP == nil || !f.cluster.AllNodes(addr) {
+	if len(set.Nodes) == 0 || !f.cluster.AllNodes(addr) {
 		return h.receivers
 	}
-	for _, n := range set.UDP {
+	for _, n := range set.ForUDP() {
 		out = append(out, n.Name)
 	}
 	return out

@@ -105,6 +105,23 @@ func TestNodeThatLosesAShareOfUDPIsAskedUntilItHasReported(t *testing.T) {
 	}
 }
 
+// n1 loses the cluster's network before n3 has reported its first session. Routers still use both, and n1 stops sending flows to n3.
+func TestNodeThatIsLostWithAShareOfUDPIsAskedWhileItMayServe(t *testing.T) {
+	p := largeCluster("n1", 3, nil)
+	p.SetConfig(plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}", "BGPAdvertisement all {distribution: AllNodes}",
+		"BGPPeer router {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512}"))
+	p.SetService(shop, withUDP(443, "a@n1 b@n2 c@n3"))
+	p.State.Update(epoch.Add(-time.Minute))
+	p.Update(epoch)
+	if table, _ := p.Update(epoch.Add(time.Minute)); len(askedForFlows(table)) > 0 {
+		t.Errorf("no node has reported flows, and n1 asks %v", askedForFlows(table))
+	}
+	p.SetMembers([]network.Member{p.Members["n1"]})
+	if table, _ := p.Update(epoch.Add(2 * time.Minute)); fmt.Sprint(askedForFlows(table)) != "[n2 n3]" {
+		t.Errorf("n1 serves all flows that reach it, and asks %v", askedForFlows(table))
+	}
+}
+
 func TestDNSIsNeverSearchedFor(t *testing.T) {
 	p := steeringNodes(t, "L2Advertisement all {}", "")
 	p.Owner = func(netip.Addr) string { return "n3" }
