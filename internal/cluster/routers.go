@@ -53,17 +53,18 @@ func (s *State) RoutedBy(addr netip.Addr, services []types.NamespacedName) (out 
 // HasPeer reports whether a node has a BGP peer. If its speaker is away, only a peer with graceful restart counts, because it keeps the routes.
 func (s *State) HasPeer(name string) bool {
 	away := s.Members[name].Away
-	return s.hasPeerWith(name, func(peer config.BGPPeer) bool { return !away || peer.GracefulRestart != nil })
+	return s.HasPeerWith(name, func(peer config.BGPPeer) bool { return !away || peer.GracefulRestart != nil })
 }
 
 // MayHaveLostRoutes reports whether a node's speaker is away, and no router is sure to keep its routes. Many routers drop them
 // despite graceful restart when BFD fails. HasPeer ignores that, so that a restart changes no set of serving nodes.
 func (s *State) MayHaveLostRoutes(name string) bool {
 	keepsRoutes := func(peer config.BGPPeer) bool { return peer.GracefulRestart != nil && peer.BFD == nil }
-	return s.Members[name].Away && !s.hasPeerWith(name, keepsRoutes)
+	return s.Members[name].Away && !s.HasPeerWith(name, keepsRoutes)
 }
 
-func (s *State) hasPeerWith(name string, property func(config.BGPPeer) bool) bool {
+// HasPeerWith reports whether a node has an enabled BGP peer with a property.
+func (s *State) HasPeerWith(name string, property func(config.BGPPeer) bool) bool {
 	labels := s.Nodes[name].Labels
 	return slices.ContainsFunc(s.Config.BGPPeers, func(peer config.BGPPeer) bool {
 		return !peer.Disabled && peer.SelectsNode(labels) && property(peer)

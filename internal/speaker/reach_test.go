@@ -15,6 +15,7 @@ import (
 	"heraldlb.io/herald/internal/bgp"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/kubeproxy"
 	"heraldlb.io/herald/internal/network"
@@ -161,6 +162,30 @@ func TestRoutedAddressIsTriedWhileThereIsASession(t *testing.T) {
 			synctest.Wait()
 			if got := driver.tries(); (got != "") != (state == bgp.Established) {
 				t.Errorf("the session is %s, and n1 tries %q", state, got)
+			}
+		}
+	})
+}
+
+// The other nodes are in a second rack, and have a session with the router of the first one.
+func TestNodesWithoutARouterInTheirSubnetLeaveAllChecksToTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorldWith(t, func(l *Loop) {
+			l.TryAddresses(&fakeReach{})
+			l.SpeakBGP(&fakeBGP{changed: make(chan struct{}, 1)}, time.Second)
+		})
+		w.peerWith(router("tor", "192.0.2.1"))
+		for subnet, checksAll := range map[string]bool{"192.0.2.0/24": false, "198.51.100.0/24": true} {
+			var others []gossip.Member
+			for i := range 2 * election.Witnesses {
+				others = append(others, alive(fmt.Sprint("n", i+2), on("eth0", subnet)))
+			}
+			w.ring.become(nil, others...)
+			time.Sleep(time.Minute) // driven time
+			synctest.Wait()
+			groups := slices.Collect(maps.Values(partOf[*reachPart](w.loop).routed))
+			if slices.Contains(groups, false) == checksAll {
+				t.Errorf("the others are in %s, and n1 is a witness of these groups: %v", subnet, groups)
 			}
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/reach"
@@ -52,14 +53,23 @@ func (r *reachPart) updatePaths() (changed bool) {
 		}
 	}
 	hasPeer := func(node string) bool { return members[node].Offers() && r.state.HasPeer(node) }
+	canCheck := func(node string) bool { return hasPeer(node) && r.mayHavePeerOnLink(node) }
 	for group := range routedGroups {
 		name := strconv.Itoa(group)
-		routed[name] = hasPeer(r.node) && election.WitnessWhere(name, r.node, maps.Keys(members), hasPeer)
+		routed[name] = hasPeer(r.node) && election.WitnessWhere(name, r.node, maps.Keys(members), canCheck)
 	}
 	same := func(x, y []path) bool { return slices.EqualFunc(x, y, path.equal) }
 	changed = !maps.Equal(routed, r.routed) || !maps.EqualFunc(paths, r.paths, same)
 	r.paths, r.routed = paths, routed
 	return changed
+}
+
+// mayHavePeerOnLink reports whether a node has a peer in one of its subnets, or one whose address only the node knows.
+func (r *reachPart) mayHavePeerOnLink(node string) bool {
+	return r.state.HasPeerWith(node, func(peer config.BGPPeer) bool {
+		hasIt := func(i network.Interface) bool { return i.HasSubnetOf(peer.Address) }
+		return !peer.Address.IsValid() || slices.ContainsFunc(r.state.Members[node].Health.Interfaces, hasIt)
+	})
 }
 
 // mayWitness reports whether this node can be a witness on any way to an address. It is cheaper than wayTo.
@@ -105,7 +115,7 @@ func (r *reachPart) wayToOwner(addr netip.Addr, owner string) (w way, skipped v1
 	if len(paths) == 0 {
 		return w, v1beta1.AttemptOtherNetwork
 	}
-	p := paths[max(0, slices.IndexFunc(paths, func(p path) bool { return subnetWith(p.own, addr).IsValid() }))]
+	p := paths[max(0, slices.IndexFunc(paths, func(p path) bool { return p.own.HasSubnetOf(addr) }))]
 	w = way{Attempt: attemptOn(p.own, addr), witness: p.witness}
 	w.Via = p.theirs.MAC
 	if r.state.Fate(owner) == cluster.Away {
@@ -125,7 +135,7 @@ func (r *reachPart) wayToNode(addr netip.Addr) (w way, skipped v1beta1.AttemptRe
 	for _, node := range slices.Sorted(maps.Keys(r.paths)) {
 		for _, p := range r.paths[node] {
 			has := p.theirs.Address(addr.Is4()) == addr || slices.Contains(r.state.Nodes[node].Addresses, addr)
-			if has && subnetWith(p.own, addr).IsValid() && p.own.Address(addr.Is4()).IsValid() {
+			if has && p.own.HasSubnetOf(addr) && p.own.Address(addr.Is4()).IsValid() {
 				w = way{Attempt: attemptOn(p.own, addr), witness: p.witness}
 				w.Via, w.Ask = p.theirs.MAC, false // the node's kernel answers ARP and NDP, not Herald
 				w.services, _ = r.state.Divide(node, addr, r.state.OnNodes[addr])
@@ -148,10 +158,10 @@ func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.At
 	for _, own := range r.published.links.interfaces {
 		for _, session := range r.published.sessions {
 			// A daemon on this node is no router for clients, and the node does not answer its own ARP requests.
-			onLink := !session.OnNode && session.Address.Is4() == addr.Is4() && subnetWith(own, session.Address).IsValid()
+			onLink := !session.OnNode && session.Address.Is4() == addr.Is4() && own.HasSubnetOf(session.Address)
 			if onLink && !own.Secondary && !own.Link.Failed() && own.Address(addr.Is4()).IsValid() {
 				w = way{attemptOn(own, addr), routed, r.mayWitness(addr)}
-				w.Router, w.Subnet = session.Address, subnetWith(own, session.Address)
+				w.Router, w.Subnet = session.Address, own.SubnetOf(session.Address)
 				return w, ""
 			}
 		}
@@ -161,19 +171,9 @@ func (r *reachPart) wayThroughRouter(addr netip.Addr) (w way, skipped v1beta1.At
 
 // attemptOn returns the part of an attempt that follows from this node's interface.
 func attemptOn(own network.Interface, addr netip.Addr) reach.Attempt {
-	a := reach.Attempt{Interface: own.Name, Source: own.Address(addr.Is4()), Subnet: subnetWith(own, addr)}
+	a := reach.Attempt{Interface: own.Name, Source: own.Address(addr.Is4()), Subnet: own.SubnetOf(addr)}
 	if a.Ask = a.Subnet.IsValid(); !a.Ask {
-		a.Subnet = subnetWith(own, a.Source)
+		a.Subnet = own.SubnetOf(a.Source)
 	}
 	return a
-}
-
-// subnetWith returns the subnet of an interface that contains an address, or the zero Prefix.
-func subnetWith(i network.Interface, addr netip.Addr) netip.Prefix {
-	for _, subnet := range i.Subnets {
-		if subnet.Contains(addr) {
-			return subnet
-		}
-	}
-	return netip.Prefix{}
 }

@@ -37,7 +37,7 @@ func (b *bgpPart) established() map[string]bgp.Session {
 // peerOnLink reports whether the peer of a session is a router on the link of an interface. A daemon on this node is
 // not: only the daemon knows where its routers are.
 func peerOnLink(s bgp.Session, i network.Interface) bool {
-	return !s.OnNode && (s.Address.Zone() == i.Name || subnetWith(i, s.Address).IsValid())
+	return !s.OnNode && (s.Address.Zone() == i.Name || i.HasSubnetOf(s.Address))
 }
 
 // addHealth reports whether this node has BGP peers, but no session, and its part in the test for a cordon.
