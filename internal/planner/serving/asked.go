@@ -63,8 +63,8 @@ func (f search) reachesClients(node string, addr netip.Addr) bool {
 // Paths returns the paths on which a Table asks holders for the addresses that this node serves. Requests arrive on the interfaces
 // entries. Like Neighbors, it leaves out links that are known not to work.
 //
-// It also returns those to unattended holders of all other addresses. Such a node may have lost its rules, and an address can
-// arrive here at any time. All its connections would stall until the first probes had shown that.
+// It also returns those to holders of all other addresses that have no speaker. Such a node may have lost its rules, or not know this
+// one, and an address can arrive here at any time. All its connections would stall until the first probes had shown that.
 func (s *Planner) Paths(t steering.Table, entries []string) (out []steering.Path) {
 	for _, family := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 		isOfFamily := func(a netip.Addr) bool { return a.Is4() == family.Is4() }
@@ -73,7 +73,8 @@ func (s *Planner) Paths(t steering.Table, entries []string) (out []steering.Path
 			hasFamily := slices.ContainsFunc(one.Addresses, isOfFamily)
 			serves := slices.ContainsFunc(one.Addresses, func(a netip.Addr) bool { return t.Served[a] && isOfFamily(a) })
 			for _, node := range one.Ask {
-				if serves || hasFamily && slices.Contains(t.Unattended, node) {
+				lacksSpeaker := s.cluster.Members[node].Away || slices.Contains(t.Unattended, node)
+				if serves || hasFamily && lacksSpeaker {
 					asked = append(asked, node)
 				}
 			}

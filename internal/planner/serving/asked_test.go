@@ -164,6 +164,8 @@ func TestPathsAreThoseThatSearchesTake(t *testing.T) {
 	expect("n3 is in another rack", "[{{eth0 true} n2} {{mgmt0 true} n3}]")
 	p.Owner = func(netip.Addr) string { return "n2" }
 	expect("no requests arrive here", "[]")
+	members[2].Away = true
+	expect("the speaker of n3 is away, so its rules may not know this node", "[{{mgmt0 true} n3}]")
 	p.SetUnattended(members[2:])
 	members = members[:2]
 	expect("n3 has no speaker, and may have lost its rules", "[{{mgmt0 true} n3}]")
