@@ -89,6 +89,10 @@ func (s *State) IsLeftBehind(g *Absentee, now time.Time) (is bool, certain time.
 	if g.parted {
 		certain = s.Reunited.Add(healTime)
 	}
+	if s.sight != viewMajority && !s.HasLostMajority() { // if the network has failed, those without a speaker are missed later
+		certain = g.Lost.At.Add(PassingTime)
+		return !now.Before(certain), certain
+	}
 	return s.SeesMajority() && !now.Before(certain), certain
 }
 
@@ -104,5 +108,8 @@ func (s *State) MissesUnmetNode() bool {
 	return false
 }
 
-// HasLostMajority reports whether this node has lost so many others that it sees no more than half of the cluster.
-func (s *State) HasLostMajority() bool { return s.sight != viewMajority && len(s.Gone) > 0 }
+// HasLostMajority reports whether this node has lost so many others that no more than half of the cluster answers it. Unattended
+// nodes count here, because they show that this one is not cut off.
+func (s *State) HasLostMajority() bool {
+	return s.sight != viewMajority && len(s.Gone) > 0 && s.countMembers(nil, s.Unattended...) != viewMajority
+}

@@ -228,8 +228,9 @@ func (s *State) reunite(now time.Time) {
 	}
 }
 
-// countMembers returns how much of the cluster this node sees. Only nodes count on which a speaker runs or is to run.
-func (s *State) countMembers(without []string) view {
+// countMembers returns how much of the cluster this node sees. Only nodes count on which a speaker runs or is to run. Some
+// members can be left out, and some other nodes added.
+func (s *State) countMembers(without []string, with ...network.Member) view {
 	all, seen, first, seesFirst := 0, 0, "", false
 	for name, n := range s.Nodes {
 		_, sees := s.Members[name]
@@ -237,7 +238,8 @@ func (s *State) countMembers(without []string) view {
 			continue
 		}
 		all++
-		if sees = sees && !slices.Contains(without, name); sees {
+		isAdded := slices.ContainsFunc(with, func(m network.Member) bool { return m.Node == name })
+		if sees = isAdded || sees && !slices.Contains(without, name); sees {
 			seen++
 		}
 		if first == "" || name < first {

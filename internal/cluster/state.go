@@ -29,6 +29,9 @@ type State struct {
 	Back    map[string]*Absentee      // nodes that it had lost, for Settling after their return
 	Links   []network.Interface       // of this node, by name; also those without carrier, because packets arrive as soon as it is back
 
+	// Unattended are the nodes that have no speaker but still answer. They serve no new connections, and keep those that they have.
+	Unattended []network.Member
+
 	Steady   bool            // this node has seen the majority for PartingTime: a member that it loses now is lost to all
 	Reunited time.Time       // when this node last began to see the majority
 	Rejoined time.Time       // when it last left a minority

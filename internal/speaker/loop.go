@@ -173,7 +173,7 @@ func (l *Loop) readMembers(c *changes) {
 	c.ring, c.members = true, members
 	c.returned = returned(l.state.Members, c.members)
 	l.state.SetMembers(c.members)
-	l.serving.SetUnattended(unattended)
+	l.state.Unattended = unattended
 }
 
 // returned reports whether a member is back that may have announced something meanwhile. One that has just started has not reported its

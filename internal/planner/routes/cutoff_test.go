@@ -55,6 +55,17 @@ func TestNodeThatIsCutOffIsAvoided(t *testing.T) {
 	}
 }
 
+func TestNodeThatReachesTheOthersIsNotCutOffBecauseTheyHaveNoSpeakers(t *testing.T) {
+	r := newRack(t)
+	r.SetService(key("shop"), clustertest.WithPods(r.shop, "a@n1", "b@n2"))
+	r.SetMembers(r.members[:1])
+	r.Unattended = r.members[1:]
+	r.Update(epoch)
+	if changed := r.Update(epoch.Add(time.Hour)); len(changed) > 0 {
+		t.Errorf("the routes have changed to %+v", changed)
+	}
+}
+
 // Gossip cannot tell whether the other node has died, or this one is cut off. So this node announces its routes with a lower
 // preference, and routers use them only if the other node's BGP session is down.
 func TestNodeWithAFaultIsOnlyAFallbackForLostNodes(t *testing.T) {

@@ -68,10 +68,32 @@ func TestNodeThatIsOutOfTheClusterIsNotAsked(t *testing.T) {
 		p.SetNodes(nodes)
 		p.SetMembers(members[:step.inRing])
 		if step.unattended {
-			p.SetUnattended(members[2:])
+			p.Unattended = members[2:]
 		}
 		if table, _ := p.Update(now); slices.Contains(table.Searches[0].Ask, "n3") != step.asked {
 			t.Errorf("%s: the searches are %+v", step.story, table.Searches)
+		}
+	}
+}
+
+// n2 has no speaker, so the ring has no majority without n3.
+func TestNodeIsLeftBehindIfMostKernelsStillAnswer(t *testing.T) {
+	for _, c := range []struct {
+		story      string
+		unattended int
+		after      time.Duration
+		asked      bool
+	}{
+		{"n2 may be missed next", 1, cluster.PartingTime, true},
+		{"it is not", 1, cluster.PassingTime, false},
+		{"the network has failed for all", 0, time.Hour, true},
+	} {
+		p, members := withManagement(t)
+		p.SetMembers(members[:1])
+		p.Unattended = members[1:][:c.unattended]
+		p.Update(epoch.Add(time.Hour))
+		if table, _ := p.Update(epoch.Add(time.Hour + c.after)); slices.Contains(table.Searches[0].Ask, "n3") != c.asked {
+			t.Errorf("%s: the searches are %+v", c.story, table.Searches)
 		}
 	}
 }
@@ -81,7 +103,7 @@ func TestNodeWithoutRulesSpeakerAndKubeletIsNotAsked(t *testing.T) {
 	p, members := withManagement(t)
 	members[2].Health.Steers, members[2].Health.Rules = false, network.NoRules
 	p.SetMembers(members[:2])
-	p.SetUnattended(members[2:])
+	p.Unattended = members[2:]
 	for _, notReady := range []bool{false, true, false} {
 		nodes := maps.Clone(p.Nodes)
 		nodes["n3"] = cluster.Node{Name: "n3", NotReady: notReady}
@@ -166,7 +188,7 @@ func TestPathsAreThoseThatSearchesTake(t *testing.T) {
 	expect("no requests arrive here", "[]")
 	members[2].Away = true
 	expect("the speaker of n3 is away, so its rules may not know this node", "[{{mgmt0 true} n3}]")
-	p.SetUnattended(members[2:])
+	p.Unattended = members[2:]
 	members = members[:2]
 	expect("n3 has no speaker, and may have lost its rules", "[{{mgmt0 true} n3}]")
 }

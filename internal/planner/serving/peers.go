@@ -114,7 +114,7 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 			s.peers[g.Node] = p
 		}
 	}
-	for _, m := range s.unattended { // they answer on the ring's network
+	for _, m := range s.cluster.Unattended { // they answer on the ring's network
 		p := updated(m, false)
 		p.untested = s.cluster.Nodes[m.Node].NotReady && !p.rules.Answer()
 		s.peers[m.Node] = p

@@ -98,7 +98,7 @@ func (s *Planner) updatePorts(nodes []string, reserved []uint16, now time.Time) 
 			taken = taken.Or(g.Health.Ports.Kept).Or(p.former[name])
 		}
 	}
-	for _, m := range s.unattended { // nor does one that has been without a speaker for long, while its kernel goes on
+	for _, m := range s.cluster.Unattended { // nor does one that has been without a speaker for long, while its kernel goes on
 		keep(m.Node, m.Health.Ports.Kept)
 		taken = taken.Or(m.Health.Ports.Kept).Or(p.former[m.Node])
 	}

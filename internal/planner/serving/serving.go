@@ -25,16 +25,15 @@ type Planner struct {
 
 	cluster *cluster.State
 
-	started    time.Time               // when Update was called first
-	kernels    map[string]kernel       // of the members, by node
-	settled    map[string]bool         // whether each of them may serve new connections
-	unattended []network.Member        // see SetUnattended
-	exits      []string                // see SetExits
-	peers      map[string]peer         // the other nodes that may be alive
-	lastLinks  []steering.Link         // of the last Table
-	holders    map[netip.Addr]*holders // of each address
-	earlier    earlierRules
-	ports      sourcePorts
+	started   time.Time               // when Update was called first
+	kernels   map[string]kernel       // of the members, by node
+	settled   map[string]bool         // whether each of them may serve new connections
+	exits     []string                // see SetExits
+	peers     map[string]peer         // the other nodes that may be alive
+	lastLinks []steering.Link         // of the last Table
+	holders   map[netip.Addr]*holders // of each address
+	earlier   earlierRules
+	ports     sourcePorts
 }
 
 // New returns a Planner that reads a State.
@@ -42,9 +41,6 @@ func New(cluster *cluster.State) *Planner {
 	return &Planner{Owner: func(netip.Addr) string { return "" }, cluster: cluster,
 		kernels: map[string]kernel{}, holders: map[netip.Addr]*holders{}}
 }
-
-// SetUnattended sets the nodes that have no speaker but still answer. They serve no new connections, and keep those that they have.
-func (s *Planner) SetUnattended(nodes []network.Member) { s.unattended = nodes }
 
 // SetExits sets the interfaces of this node's default routes.
 func (s *Planner) SetExits(names []string) { s.exits = names }
@@ -83,7 +79,7 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 			t.Sets[name], t.Addresses[addr] = set, name
 		}
 	}
-	for _, m := range s.unattended {
+	for _, m := range s.cluster.Unattended {
 		t.Unattended = append(t.Unattended, m.Node)
 	}
 	t.RewrittenAt, t.NodeAddresses = s.cluster.RewrittenAt, s.nodeAddresses()

@@ -187,7 +187,7 @@ func TestUnattendedNodeGetsNoNewConnections(t *testing.T) {
 	p.SetMembers([]network.Member{n1, n2, n3})
 	p.Update(epoch)
 	p.SetMembers([]network.Member{n1, n2})
-	p.SetUnattended([]network.Member{n3})
+	p.Unattended = []network.Member{n3}
 	table, _ := p.Update(epoch.Add(steering.Settling))
 	if got := servedBy(table, vipAddr); got != "n1:0 n2:0 " {
 		t.Errorf("new connections are served by %s", got)
