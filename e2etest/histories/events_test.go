@@ -249,6 +249,14 @@ func (c *cluster) waitForHerald() {
 	wait.Within(c, patience, func(ctx context.Context) error { return install.Ready(ctx, c.kube, len(c.Nodes)) })
 }
 
+// waitUntilAlone waits until the speaker of a node has lost all others.
+func (c *cluster) waitUntilAlone(node string) {
+	c.Helper()
+	wait.Within(c, patience, func(ctx context.Context) error {
+		return install.SpeakerShows(ctx, c.lab, node, "herald_gossip_members 1", "herald_gossip_absences 0")
+	})
+}
+
 // waitForRing waits until each speaker sees all others, and with BGP until the router would detect its death.
 func (c *cluster) waitForRing() {
 	c.Helper()

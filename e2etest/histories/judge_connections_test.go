@@ -29,6 +29,9 @@ const (
 // than it promises. It first waits for the cluster to settle, which new connections show.
 func (p *player) judgeConnections(step plan.Step) {
 	began := time.Now()
+	if step.Kind == plan.LosePods && !step.Ends {
+		p.waitUntilAlone(step.Nodes[0]) // until then it passes new connections to other nodes, so their outage is still to come
+	}
 	var served map[plan.Service]time.Time
 	if step.After.Serves() {
 		served = p.waitUntilServed(step)
