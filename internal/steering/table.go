@@ -40,7 +40,7 @@ type Table struct {
 	Neighbors []Neighbors `json:",omitempty"`
 	// Paths get probes too. They lead to the nodes in the Searches for the Served addresses.
 	Paths []Path `json:",omitempty"`
-	// Unattended are the nodes that answer, but have no speaker.
+	// Unattended are the nodes that answer, but have no speaker, even if only for a restart.
 	Unattended []string `json:",omitempty"`
 	// Skipped are the Paths that are not known to work. Searches skip their nodes. The container sets it.
 	Skipped []Path `json:"-"`

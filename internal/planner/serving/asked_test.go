@@ -188,6 +188,9 @@ func TestPathsAreThoseThatSearchesTake(t *testing.T) {
 	expect("no requests arrive here", "[]")
 	members[2].Away = true
 	expect("the speaker of n3 is away, so its rules may not know this node", "[{{mgmt0 true} n3}]")
+	if table, _ := p.Update(epoch); !slices.Equal(table.Unattended, []string{"n3"}) {
+		t.Errorf("the container would ask n3 before a probe: %v are unattended", table.Unattended)
+	}
 	p.Unattended = members[2:]
 	members = members[:2]
 	expect("n3 has no speaker, and may have lost its rules", "[{{mgmt0 true} n3}]")
