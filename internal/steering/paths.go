@@ -33,7 +33,9 @@ const (
 //	new ── probes are lost for firstPatience ──> silent
 //
 // Nobody restores the rules of an unattended node, and it is often under maintenance. It is probed all the time, and gets no patience.
-// Searches do not begin to ask it before a probe has come back: without rules, it would reset the connections of the nodes after it.
+//
+// Searches do not begin to ask any node without a speaker before a probe has come back. If its rules are gone, or do not know this
+// node, it would end the connections of the nodes after it.
 type Paths map[Path]pathState
 
 type pathState struct {
@@ -50,7 +52,7 @@ func (p Paths) Of(t Table, isUsed func(Path) bool) Paths {
 	for _, path := range t.Paths {
 		s, known := p[path]
 		s.unattended = slices.Contains(t.Unattended, path.Node)
-		s.unproven = s.unattended && (s.unproven || !known && !isUsed(path))
+		s.unproven = t.LacksSpeaker(path.Node) && (s.unproven || !known && !isUsed(path))
 		out[path] = s
 	}
 	return out

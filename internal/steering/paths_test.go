@@ -34,11 +34,12 @@ func TestPathsOfALargeClusterAreProbedInTurns(t *testing.T) {
 	}
 }
 
-func TestUnattendedNodeGetsNoPatience(t *testing.T) {
-	all := []Path{{Node: "n1"}, {Node: "n2"}}
-	paths, now := Paths{}.Of(Table{Paths: all, Unattended: []string{"n1"}}, always), time.Unix(0, 0)
+// The speaker of n3 only restarts, which must cost neither connections nor further probes.
+func TestOnlyAnUnattendedNodeGetsNoPatience(t *testing.T) {
+	all := []Path{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}}
+	paths, now := Paths{}.Of(Table{Paths: all, Unattended: []string{"n1"}, Away: []string{"n3"}}, always), time.Unix(0, 0)
 	if paths.Add(all, nil, now); !slices.Equal(paths.Due(now), all[:1]) || !paths.Undecided() {
-		t.Errorf("both have answered, and %v are probed again", paths.Due(now))
+		t.Errorf("all have answered, and %v are probed again", paths.Due(now))
 	}
 	if paths.Add(all, all, now); !slices.Equal(paths.Silent(), all[:1]) {
 		t.Errorf("one round is lost, and %v are silent", paths.Silent())
@@ -46,11 +47,11 @@ func TestUnattendedNodeGetsNoPatience(t *testing.T) {
 }
 
 // The present rules ask only n1. n3 has a speaker, which has reported its rules.
-func TestSearchesBeginToAskAnUnattendedNodeOnlyAfterAProbe(t *testing.T) {
-	all := []Path{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}}
-	table := Table{Paths: all, Unattended: []string{"n1", "n2"}}
+func TestSearchesBeginToAskANodeWithoutASpeakerOnlyAfterAProbe(t *testing.T) {
+	all := []Path{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}, {Node: "n4"}}
+	table := Table{Paths: all, Unattended: []string{"n1", "n2"}, Away: []string{"n4"}}
 	paths := Paths{}.Of(table, func(p Path) bool { return p.Node == "n1" }).Of(table, always)
-	if !slices.Equal(paths.Skipped(), all[1:2]) || len(paths.Silent()) > 0 {
+	if !slices.Equal(paths.Skipped(), []Path{all[1], all[3]}) || len(paths.Silent()) > 0 {
 		t.Errorf("before the first probe, %v are skipped, and %v reported as silent", paths.Skipped(), paths.Silent())
 	}
 	if skipped := paths.Of(Table{Paths: all}, always).Skipped(); len(skipped) > 0 {

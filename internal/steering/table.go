@@ -40,8 +40,10 @@ type Table struct {
 	Neighbors []Neighbors `json:",omitempty"`
 	// Paths get probes too. They lead to the nodes in the Searches for the Served addresses.
 	Paths []Path `json:",omitempty"`
-	// Unattended are the nodes that answer, but have no speaker, even if only for a restart.
+	// Unattended are the nodes that answer, but have no speaker.
 	Unattended []string `json:",omitempty"`
+	// Away are the nodes whose speaker is expected back soon, as in a restart.
+	Away []string `json:",omitempty"`
 	// Skipped are the Paths that are not known to work. Searches skip their nodes. The container sets it.
 	Skipped []Path `json:"-"`
 	// Age is the time since the speaker last sent or renewed the Table. The rules expire that much sooner. The container sets it.
@@ -65,6 +67,11 @@ type Table struct {
 func (t Table) HasUDP(addr netip.Addr) bool {
 	_, has := slices.BinarySearchFunc(t.UDP, addr, netip.Addr.Compare)
 	return has
+}
+
+// LacksSpeaker reports whether nobody updates the rules of a node at present.
+func (t Table) LacksSpeaker(node string) bool {
+	return slices.Contains(t.Unattended, node) || slices.Contains(t.Away, node)
 }
 
 // Pods are the pods behind an address. Both lists are sorted.

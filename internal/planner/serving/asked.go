@@ -73,7 +73,7 @@ func (s *Planner) Paths(t steering.Table, entries []string) (out []steering.Path
 			hasFamily := slices.ContainsFunc(one.Addresses, isOfFamily)
 			serves := slices.ContainsFunc(one.Addresses, func(a netip.Addr) bool { return t.Served[a] && isOfFamily(a) })
 			for _, node := range one.Ask {
-				if serves || hasFamily && slices.Contains(t.Unattended, node) {
+				if serves || hasFamily && t.LacksSpeaker(node) {
 					asked = append(asked, node)
 				}
 			}

@@ -188,8 +188,8 @@ func TestPathsAreThoseThatSearchesTake(t *testing.T) {
 	expect("no requests arrive here", "[]")
 	members[2].Away = true
 	expect("the speaker of n3 is away, so its rules may not know this node", "[{{mgmt0 true} n3}]")
-	if table, _ := p.Update(epoch); !slices.Equal(table.Unattended, []string{"n3"}) {
-		t.Errorf("the container would ask n3 before a probe: %v are unattended", table.Unattended)
+	if table, _ := p.Update(epoch); !slices.Equal(table.Away, []string{"n3"}) || len(table.Unattended) > 0 {
+		t.Errorf("the container is told that %v are away, and %v unattended", table.Away, table.Unattended)
 	}
 	p.Unattended = members[2:]
 	members = members[:2]

@@ -79,17 +79,17 @@ func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 			t.Sets[name], t.Addresses[addr] = set, name
 		}
 	}
-	t.Unattended = s.withoutSpeaker()
+	for _, m := range s.cluster.Unattended {
+		t.Unattended = append(t.Unattended, m.Node)
+	}
+	t.Away = s.away()
 	t.RewrittenAt, t.NodeAddresses = s.cluster.RewrittenAt, s.nodeAddresses()
 	s.addSearches(&t, now, soon)
 	return t, wake
 }
 
-// withoutSpeaker returns the other nodes whose rules nobody updates: the unattended ones, and those whose speaker is away; sorted.
-func (s *Planner) withoutSpeaker() (out []string) {
-	for _, m := range s.cluster.Unattended {
-		out = append(out, m.Node)
-	}
+// away returns the other nodes whose speaker is away, sorted.
+func (s *Planner) away() (out []string) {
 	for name, m := range s.cluster.Members {
 		if m.Away && name != s.cluster.Self {
 			out = append(out, name)
