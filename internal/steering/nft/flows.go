@@ -26,7 +26,7 @@ func (d *Driver) Flows() network.AddressFilter {
 }
 
 func (d *Driver) lasting() (out []netip.Addr, err error) {
-	for family := range byFamily(d.applied.UDP) {
+	for _, family := range familiesOf(d.applied.UDP) {
 		keys, err := netfilter.Keys(ruleset.Table{Family: family, Name: d.name()}, rules.LastingFlows)
 		if err != nil {
 			return nil, err
@@ -74,7 +74,7 @@ func (d *Driver) ForgetEndedFlows() error {
 // hasMissedFlows reports whether a Table has rules that note lasting flows, and the kernel has none yet. That is so after an upgrade,
 // and after a firewall has removed the tables.
 func (d *Driver) hasMissedFlows(t steering.Table) bool {
-	for family := range byFamily(t.UDP) {
+	for _, family := range familiesOf(t.UDP) {
 		if has, _ := netfilter.HasChain(ruleset.Table{Family: family, Name: d.name()}, rules.FlowChain); !has { // Apply reports errors
 			return true
 		}
@@ -99,6 +99,14 @@ func byFamily(addrs []netip.Addr) map[ruleset.Family][]ruleset.Value {
 		out[family] = append(out[family], ruleset.Address(addr))
 	}
 	return out
+}
+
+// familiesOf returns the IP versions of some sorted addresses.
+func familiesOf(addrs []netip.Addr) []ruleset.Family {
+	if len(addrs) == 0 {
+		return nil
+	}
+	return slices.Compact([]ruleset.Family{familyOf(addrs[0].Is4()), familyOf(addrs[len(addrs)-1].Is4())})
 }
 
 func familyOf(v4 bool) ruleset.Family {
