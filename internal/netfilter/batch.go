@@ -32,7 +32,8 @@ var families = map[ruleset.Family]byte{
 
 var hooks = map[ruleset.Point]uint32{
 	ruleset.Ingress: unix.NF_NETDEV_INGRESS, ruleset.Egress: hookEgress,
-	ruleset.Prerouting: unix.NF_INET_PRE_ROUTING, ruleset.Output: unix.NF_INET_LOCAL_OUT, ruleset.Postrouting: unix.NF_INET_POST_ROUTING,
+	ruleset.Prerouting: unix.NF_INET_PRE_ROUTING, ruleset.Forwarding: unix.NF_INET_FORWARD,
+	ruleset.Output: unix.NF_INET_LOCAL_OUT, ruleset.Postrouting: unix.NF_INET_POST_ROUTING,
 }
 
 const verdictDrop, verdictAccept = 0, 1 // NF_DROP, NF_ACCEPT

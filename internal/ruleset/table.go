@@ -99,6 +99,7 @@ type Point string
 const (
 	Ingress     Point = "ingress"
 	Prerouting  Point = "prerouting"
+	Forwarding  Point = "forward"
 	Output      Point = "output"
 	Postrouting Point = "postrouting"
 	Egress      Point = "egress"

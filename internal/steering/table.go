@@ -46,6 +46,8 @@ type Table struct {
 	Away []string `json:",omitempty"`
 	// Skipped are the Paths that are not known to work. Searches skip their nodes. The container sets it.
 	Skipped []Path `json:"-"`
+	// Flushed means that the rules of kube-proxy are gone. The container sets it.
+	Flushed bool `json:"-"`
 	// Age is the time since the speaker last sent or renewed the Table. The rules expire that much sooner. The container sets it.
 	Age time.Duration `json:"-"`
 	// RewrittenAt is a node that has seen the network rewrite packets, or empty. If there is one, the entry node serves new

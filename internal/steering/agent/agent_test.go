@@ -210,11 +210,15 @@ func TestUnansweredConnectionsBeginAgainWhenTheRulesOfKubeProxyReturn(t *testing
 		k := &kernel{}
 		s := newServer(k, log.NewNopLogger())
 		go s.forget(t.Context())
+		s.handle(request{Table: &steering.Table{Self: "n1"}}, nil)
 		for i, step := range []struct{ flushed, forgets bool }{{false, false}, {true, false}, {false, true}, {false, false}} {
 			k.change(func() { k.flushed, k.forgot = step.flushed, false })
-			s.handle(request{Table: &steering.Table{Self: "n1"}}, nil)
+			s.handle(request{}, nil)
 			time.Sleep(2 * forgetTime)
 			k.change(func() {
+				if last := k.applied[len(k.applied)-1]; last.Flushed != step.flushed {
+					t.Errorf("request %d: the rules are for a node without those of kube-proxy: %t", i+1, last.Flushed)
+				}
 				if k.forgot != step.forgets {
 					t.Errorf("request %d: connections were removed: %t, want %t", i+1, k.forgot, step.forgets)
 				}

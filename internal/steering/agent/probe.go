@@ -180,7 +180,7 @@ func (s *server) applyTable() error {
 		return s.lacks
 	}
 	table := s.table
-	table.Skipped, table.Age = s.paths.Skipped(), time.Since(s.renewed).Truncate(time.Second)
+	table.Skipped, table.Flushed, table.Age = s.paths.Skipped(), s.flushed, time.Since(s.renewed).Truncate(time.Second)
 	if !s.judge.Works {
 		table = table.Withhold()
 	} else if s.unknown {

@@ -106,7 +106,7 @@ type server struct {
 	unread      network.AddressFilter // addresses to which connections may linger since then
 	fault       steering.Fault        // of the last request
 	returnFault steering.Fault
-	unapplied   bool  // the kernel has refused the last change, perhaps between two requests
+	unapplied   bool  // the kernel lacks the last change; it may have refused it between two requests
 	flushed     bool  // kube-proxy had no rules at the last request
 	lacks       error // says which option the kernel lacks; it is not asked again before lacksUntil
 	lacksUntil  time.Time
@@ -195,13 +195,26 @@ func (s *server) handle(r request, news chan struct{}) response {
 		return response{}
 	}
 	s.ending, s.speakers[news] = r.Ending, true
+	s.noteFlush()
 	answer, err := s.apply(r)
 	answer.Fault, answer.Verdict, answer.NotAsked = faultOf(err), s.verdict(), steering.NotAsked(s.paths.Silent())
-	answer.Returned, answer.Flushed = s.applyReturn(), s.kernel.Flushed()
+	answer.Returned, answer.Flushed = s.applyReturn(), s.flushed
 	s.noteFaults(answer)
 	s.setLeaving(r.Leaving)
 	answer.Preflight = s.preflight
 	return answer
+}
+
+// noteFlush notices that the rules of kube-proxy have gone or returned. It is called with the lock held.
+func (s *server) noteFlush() {
+	flushed := s.kernel.Flushed()
+	if flushed == s.flushed {
+		return
+	}
+	s.flushed, s.unapplied = flushed, true
+	if !flushed {
+		idle.Notify(s.stuck)
+	}
 }
 
 // applyReturn is called with the lock held.
@@ -230,10 +243,7 @@ func (s *server) noteFaults(answer response) {
 	case len(answer.Returned.Interfaces) > 0:
 		level.Info(s.logger).Log("msg", "the return path is active")
 	}
-	if s.flushed && !answer.Flushed {
-		idle.Notify(s.stuck)
-	}
-	s.fault, s.returnFault, s.flushed = answer.Fault, answer.Returned.Fault, answer.Flushed
+	s.fault, s.returnFault = answer.Fault, answer.Returned.Fault
 	if !s.fault.Exists() || len(answer.Returned.Interfaces) > 0 {
 		s.everWrote.Store(true)
 	} else if s.fault != disabled || s.returnFault.Exists() {

@@ -2,8 +2,8 @@
 //
 // Steering has three tables. That of the family netdev sees packets before connection tracking and kube-proxy, and forwards
 // those that other nodes serve (steer.go, answers.go). Those of the two IP versions search for connections and UDP flows
-// that this node does not know (search.go, udp.go, copy.go), translate connections of pods (egress.go), and hide pings from the
-// kernel (ping.go). Probes show whether this works (probe.go), and so do the packets that come back (rewritten.go).
+// that this node does not know (search.go, udp.go, copy.go), translate connections of pods (egress.go), and drop what the kernel
+// would route in vain (ping.go, flushed.go). Probes show whether this works (probe.go), and so do the packets that come back (rewritten.go).
 //
 // The rules have a deadline, after which the node serves all new connections that reach it. Searches end a minute later. It is a
 // time of day, so that rules from a saved file have no effect either. Two things have no deadline: a node sends back

@@ -89,6 +89,7 @@ func (n node) addSearch(b *builder, v version) {
 	}
 	s.addProbes()
 	s.hideFromIPVS()
+	s.dropUntranslated()
 	s.noteSkipped()
 	s.changed() // it keeps its elements while the node does not search
 }
