@@ -1,6 +1,7 @@
 package e2etest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -100,6 +101,18 @@ func (l searchingLab) leaveSessionOn(node string) {
 	}
 }
 
+// waitForNoFlowSearch waits until a node asks nobody for UDP flows. It gives up long before the kernel would forget a session.
+func (l searchingLab) waitForNoFlowSearch(node string) {
+	l.t.Helper()
+	within(l.t, 15*time.Second, func(ctx context.Context) error {
+		rules, err := l.Lab.Command(ctx, node, "nft", "list", "table", "ip", "herald").Output()
+		if bytes.Contains(rules, []byte("chain udp-search-")) {
+			return fmt.Errorf("%s still searches for UDP flows", node)
+		}
+		return err
+	})
+}
+
 // newFlowsWhile opens UDP flows of one datagram while a node stops, and for a while after n2 has noticed that.
 func (l searchingLab) newFlowsWhile(stop func(context.Context, string) error, node string) (r probe.Report, noticed time.Time) {
 	l.t.Helper()
@@ -115,19 +128,38 @@ func (l searchingLab) newFlowsWhile(stop func(context.Context, string) error, no
 	return flows.Stop(), noticed
 }
 
-func TestNewFlowsWhileANodeWithSessionsStops(t *testing.T) {
-	l := newSearchingLab(t, "e2e-flows")
+// evict deletes the pods on a node. A light lab cannot run kubectl drain.
+func (l searchingLab) evict(node string) {
+	l.t.Helper()
+	l.kubectl("delete", "pods", "--field-selector", "spec.nodeName="+node)
+}
 
+func (l searchingLab) rebootsWithoutLoss(node string) {
+	l.t.Helper()
+	if r, _ := l.newFlowsWhile(l.Lab.ShutdownNetworkFirst, node); len(r.Failures) > 0 {
+		l.t.Errorf("the reboot of %s has lost %d of %d new flows", node, len(r.Failures), r.Attempts)
+	}
+}
+
+func TestRebootOfACordonedNodeLosesNoNewFlows(t *testing.T) {
+	l := newSearchingLab(t, "e2e-cordoned")
 	l.leaveSessionOn("n1")
 	l.kubectl("cordon", "n1")
-	l.kubectl("delete", "pods", "--field-selector", "spec.nodeName=n1") // a light lab cannot run kubectl drain
-	heraldctlOn(t, l.Lab).expect(t, 0, "drain n1 --wait", "no longer announces")
-	if r, _ := l.newFlowsWhile(l.Lab.ShutdownNetworkFirst, "n1"); len(r.Failures) > 0 {
-		t.Errorf("the reboot of a drained node has lost %d of %d new flows", len(r.Failures), r.Attempts)
-	}
+	l.evict("n1")
+	l.waitForNoFlowSearch("n2")
+	l.rebootsWithoutLoss("n1")
+}
 
-	l.must(l.Lab.Start(t.Context(), "n1"))
-	l.waitForSteering("n1")
+func TestRebootOfADrainedNodeLosesNoNewFlows(t *testing.T) {
+	l := newSearchingLab(t, "e2e-drained")
+	l.leaveSessionOn("n1")
+	l.evict("n1")
+	heraldctlOn(t, l.Lab).expect(t, 0, "drain n1 --wait", "no longer announces")
+	l.rebootsWithoutLoss("n1")
+}
+
+func TestPowerFailureLosesNewFlowsOnlyUntilItIsDetected(t *testing.T) {
+	l := newSearchingLab(t, "e2e-flows")
 	l.leaveSessionOn("n3")
 	r, noticed := l.newFlowsWhile(l.Lab.Kill, "n3")
 	lost := r.FailureWindow()
