@@ -60,7 +60,10 @@ func compareRates(b *testing.B, plain, steering *cluster) {
 		}
 		rate := make([]float64, len(turns))
 		for _, i := range rand.Perm(len(turns)) {
-			rate[i] = turns[i].queryRate(round%roundsPerMove*2 + i%2)
+			var err error
+			if rate[i], err = turns[i].queryRate(round%roundsPerMove*2 + i%2); err != nil {
+				b.Fatalf("round %d, %s steering: %v", round, []string{"without", "without", "with"}[i], err)
+			}
 		}
 		rates, noise, ratios = append(rates, rate[0]), append(noise, rate[1]/rate[0]), append(ratios, rate[2]/rate[0])
 	}

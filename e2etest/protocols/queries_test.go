@@ -53,19 +53,19 @@ func readAnswer(conn net.Conn, id uint16) error {
 
 // queryRate returns how many queries are answered per second, in a turn of some milliseconds. Each query has a source port of its own,
 // so it is a new flow for the nodes. Turns use different ports, and their numbers go up to 200.
-func (c *cluster) queryRate(turn int) float64 {
+func (c *cluster) queryRate(turn int) (float64, error) {
 	const queries, atOnce = 256, 64
 	firstPort := 2000 + turn*queries
 	began := time.Now()
-	check(c, c.Lab.InNet(lab.Client, func() error {
+	err := c.Lab.InNet(lab.Client, func() error {
 		for port := firstPort; port < firstPort+queries; port += atOnce {
 			if err := queryFromPorts(c.dnsServer(), port, atOnce); err != nil {
 				return err
 			}
 		}
 		return nil
-	}))
-	return queries / time.Since(began).Seconds()
+	})
+	return queries / time.Since(began).Seconds(), err
 }
 
 // queryFromPorts sends a query from each of n ports, and then reads the answers.
