@@ -89,7 +89,8 @@ func (s *State) IsLeftBehind(g *Absentee, now time.Time) (is bool, certain time.
 	if g.parted {
 		certain = s.Reunited.Add(healTime)
 	}
-	if s.sight != viewMajority && !s.HasLostMajority() { // if the network has failed, those without a speaker are missed later
+	majorityNeedsUnattended := s.sight != viewMajority && !s.HasLostMajority()
+	if majorityNeedsUnattended { // if the network has failed, these are missed later
 		certain = g.Lost.At.Add(PassingTime)
 		return !now.Before(certain), certain
 	}
