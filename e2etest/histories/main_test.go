@@ -30,7 +30,7 @@ import (
 var fixedSeeds = []uint64{77101, 900002, 900004, 900005, 900001, 900003, 900014}
 
 // mendedSeeds once showed a fault. They are played before new seeds.
-var mendedSeeds = []uint64{900006, 900007, 671588, 900009, 900012, 900013, 1410024, 1410030, 1410038}
+var mendedSeeds = []uint64{900006, 900007, 671588, 900009, 900012, 900013, 1410024, 1410030, 1410038, 1420023}
 
 var (
 	newSeeds     = flag.Duration("new-seeds", 0, "for how long to play new seeds, after those of the known faults")

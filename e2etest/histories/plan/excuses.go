@@ -318,10 +318,12 @@ func (s Step) silences(node string) bool {
 }
 
 // movesByChoice reports whether nothing forces the address of a connection to move. Herald then tests the connection first.
-// A fault on its way can force a move at any time.
+// A fault on its way can force a move at any time. So can a flushed node with BGP: kube-proxy writes its rules again with the next
+// change of the endpoints, and the node's routes return.
 func (s Step) movesByChoice(c Connection) bool {
 	forced := slices.ContainsFunc(s.Before.Faults, func(f Event) bool { return f.Kind == Freeze && s.entersAt(c, f.Nodes) })
-	return s.is(MovePod, Cordon, Rollout, OldPodsEnd) && !c.Service.Local && !forced
+	mayReturn := s.cluster.BGP && s.Before.Has(FlushRuleset)
+	return s.is(MovePod, Cordon, Rollout, OldPodsEnd) && !c.Service.Local && !forced && !mayReturn
 }
 
 // opensLater reports whether a connection opens after that test: during the move, or with an outdated ARP entry.

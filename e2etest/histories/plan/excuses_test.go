@@ -68,3 +68,23 @@ func TestIdleConnectionWaitsForAFrozenContainerOnlyIfItHasLostItsEntryNode(t *te
 		}
 	}
 }
+
+func TestFlushedNodeExcusesAMoveBetweenRacksOnlyWithBGP(t *testing.T) {
+	flush, move := Event{Kind: FlushRuleset, Nodes: []string{"n4"}}, Event{Kind: MovePod, Nodes: []string{"n2"}, To: "n3"}
+	c := Connection{Use: Idle, Node: "n1", PodNode: "n1", Entries: []string{"n1", "n3"}}
+	for _, tc := range []struct {
+		name string
+		step Step
+		bgp  bool
+		want Outcome
+	}{
+		{"its routes can return", lastStep(flush, move), true, Reset},
+		{"it has no routes", lastStep(flush, move), false, Alive},
+		{"no node is flushed", lastStep(move), true, Alive},
+	} {
+		tc.step.cluster = Cluster{BGP: tc.bgp, SecondRack: []string{"n3", "n4"}}
+		if got := tc.step.Least(c); got != tc.want {
+			t.Errorf("%s: the connection is at least %v, want %v", tc.name, got, tc.want)
+		}
+	}
+}
