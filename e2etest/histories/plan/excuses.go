@@ -109,7 +109,10 @@ var excuses = []struct {
 	{reset, excuse.Limit{
 		Name: "the pod of a UDP session is on a silent node", Page: "node-failure.md",
 		Quote: "kube-proxy ends the UDP sessions of pods that are marked, also if their node was only paused",
-	}, func(s Step, c Connection) bool { return c.UDP && s.silences(c.PodNode) }},
+	}, func(s Step, c Connection) bool {
+		learnsLate := c.Node == c.PodNode && slices.Contains(s.Before.reconnected, c.Node)
+		return c.UDP && (s.silences(c.PodNode) || learnsLate)
+	}},
 
 	{hang, excuse.Limit{
 		Name: "the pod is frozen", Page: "steering.md",

@@ -88,3 +88,25 @@ func TestFlushedNodeExcusesAMoveBetweenRacksOnlyWithBGP(t *testing.T) {
 		}
 	}
 }
+
+func TestLateMarksExcuseOnlyTheSessionsOfAReconnectedNodeToItsOwnPod(t *testing.T) {
+	cut := Event{Kind: Isolate, Nodes: []string{"n1"}}
+	back, next := Event{Kind: Isolate, Nodes: cut.Nodes, Ends: true}, Event{Kind: Drain, Nodes: []string{"n3"}}
+	for _, tc := range []struct {
+		name    string
+		step    Step
+		udp     bool
+		podNode string
+		want    Outcome
+	}{
+		{"a session to its own pod", lastStep(cut, back, next), true, "n1", Reset},
+		{"a session to another pod", lastStep(cut, back, next), true, "n2", Alive},
+		{"a TCP connection", lastStep(cut, back, next), false, "n1", Alive},
+		{"an event later", lastStep(cut, back, next, Event{Kind: Move, To: "n2"}), true, "n1", Alive},
+	} {
+		c := Connection{Use: Idle, UDP: tc.udp, Node: "n1", PodNode: tc.podNode, Entries: []string{"n1"}}
+		if got := tc.step.Least(c); got != tc.want {
+			t.Errorf("%s is at least %v, want %v", tc.name, got, tc.want)
+		}
+	}
+}

@@ -15,12 +15,18 @@ type State struct {
 	unseen []Event
 	// inherited: speakers have started while an address may have been away from its pods. It stays there until these change.
 	inherited bool
+	// reconnected are the nodes whose network has returned in the last event. Their kube-proxy may still lack what it has missed.
+	reconnected []string
 }
 
 // after returns the state after an event.
 func (s State) after(e Event) State {
 	restarts := e.Kind == RollingUpdate || e.Kind == Kill && e.Process == Speaker
 	s.inherited = s.inherited && !e.is(MovePod, Rollout) || e.Kind == AddContainer || restarts && len(s.Faults) > 0
+	s.reconnected = nil
+	if e.Ends && e.Disconnects() && !e.stops() {
+		s.reconnected = e.Nodes
+	}
 	switch {
 	case e.Ends:
 		s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f Event) bool {
