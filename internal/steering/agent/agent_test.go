@@ -489,22 +489,24 @@ func TestLastingFlowsReachTheSpeaker(t *testing.T) {
 	wait.For(t, "the status has the flows", func() bool { return c.Status().Flows == k.flows })
 }
 
-// largeKernel has rules for 100 nodes.
+// largeKernel has rules for 100 nodes. Its node is busy, so a reading mostly waits for a core.
 type largeKernel struct {
 	*kernel
 	reads int
 }
 
+func (k *largeKernel) cpuTime() time.Duration { return time.Duration(k.reads) * 40 * time.Millisecond }
+
 func (k *largeKernel) Packets() (steering.Packets, error) {
 	k.reads++
-	time.Sleep(40 * time.Millisecond)
+	time.Sleep(time.Second)
 	return k.kernel.Packets()
 }
 
 func TestCountersOfManyRulesAreReadSeldom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &largeKernel{kernel: &kernel{}}
-		s := &server{kernel: k, renewed: time.Now()}
+		s := &server{kernel: k, renewed: time.Now(), counters: reading{cpuTime: k.cpuTime}}
 		for range 12 { // a minute
 			if answer, err := s.apply(request{}); err != nil || answer.Packets.Steered["n2"] != 7 {
 				t.Errorf("%+v, %v", answer, err)

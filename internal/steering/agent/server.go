@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// Readings of the kernel can take long. The pause after one is a multiple of what it took: the rules' counters use at most 0.2 % of a core, and the
+	// Readings of the kernel can take long. The pause after one is a multiple of its CPU time: the rules' counters use at most 0.2 % of a core, and the
 	// number of connections 1 %.
 	packetsPause, connectionsPause = 500, 100
 )
@@ -128,6 +128,7 @@ func newServer(kernel Kernel, logger log.Logger) *server {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	s := &server{
 		kernel: kernel, logger: logger, speakers: map[chan struct{}]bool{},
+		counters: reading{cpuTime: cpuTime}, count: reading{cpuTime: cpuTime},
 		signals: signals{
 			stuck: signal(), egress: signal(), stopped: signal(), unprobed: signal(), pathsDue: signal(),
 			untested: signal(), podsChanged: signal(),
@@ -294,7 +295,7 @@ func (s *server) apply(r request) (answer response, err error) {
 	}
 	answer.PortUse = s.portUse
 	if r.Recount {
-		s.count = reading{}
+		s.count.again = time.Time{}
 	}
 	if err != nil {
 		return answer, err
@@ -348,16 +349,17 @@ func (s *server) renew() error {
 
 // reading is something that is read from the kernel again and again.
 type reading struct {
-	again time.Time // not before
+	cpuTime func() time.Duration
+	again   time.Time // not before
 }
 
-// read calls a function unless the last call was too recent: the pause after a call is a multiple of the time that it took.
+// read calls a function unless the last call was too recent: the pause after a call is a multiple of the CPU time that it took.
 func (r *reading) read(pause time.Duration, from func() error) error {
-	began := time.Now()
-	if began.Before(r.again) {
+	if time.Now().Before(r.again) {
 		return nil
 	}
+	began := r.cpuTime()
 	err := from()
-	r.again = time.Now().Add(time.Since(began) * pause)
+	r.again = time.Now().Add((r.cpuTime() - began) * pause)
 	return err
 }
