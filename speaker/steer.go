@@ -196,15 +196,15 @@ func (k *kernel) Unanswered(t steering.Table) error {
 	return privilege.With(privilege.NetAdmin, func() error { return k.unanswered.Forget(t) })
 }
 
-func (k *kernel) Count(t steering.Table) (int, error) {
+func (k *kernel) Count(t steering.Table, flows network.AddressFilter) (int, error) {
 	return asAdmin(func() (int, error) {
-		if err := k.driver.ForgetEndedFlows(); err != nil {
+		if err := k.driver.ForgetEndedFlows(t); err != nil {
 			return 0, err
 		}
 		if t.EndsKept {
 			return reset.Left(t)
 		}
-		return conntrack.Count(t, k.driver.Flows())
+		return conntrack.Count(t, flows)
 	})
 }
 

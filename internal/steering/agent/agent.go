@@ -30,9 +30,10 @@ type request struct {
 }
 
 type response struct {
-	// Connections is the result of Kernel.Count.
-	Connections int `json:"connections,omitempty"`
-	// News means that this is no answer: the speaker is to ask again, because the Verdict, NotAsked or Preflight has changed.
+	// Connections is the last result of Kernel.Count. Uncounted means that there is none.
+	Connections int  `json:"connections,omitempty"`
+	Uncounted   bool `json:"uncounted,omitempty"`
+	// News means that this is no answer: the speaker is to ask again, because the answer would differ now.
 	News bool `json:"news,omitempty"`
 	// Fault is why the kernel does not follow the Table.
 	Fault    steering.Fault   `json:"fault,omitzero"`
@@ -83,8 +84,8 @@ type Kernel interface {
 	// PortUse returns how connections of pods to the outside use source ports. It may take long, and runs at the same time as other methods.
 	PortUse(steering.Table) (steering.PortUse, error)
 	// Count returns the number of TCP connections and UDP sessions that this node serves. With Table.EndsKept, only what ResetAll
-	// resets counts. It also removes those addresses from Flows whose flows have all ended.
-	Count(steering.Table) (int, error)
+	// resets counts. It also removes those addresses from Flows whose flows have all ended. Like PortUse, it may take long.
+	Count(t steering.Table, flows network.AddressFilter) (int, error)
 	// Lingering returns the addresses to which this node has connections although it serves no new ones. Like PortUse, it may take long.
 	Lingering(steering.Table) (network.AddressFilter, error)
 	// Flows returns the addresses to which this node has lasting UDP flows. It is fast.

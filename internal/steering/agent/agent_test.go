@@ -44,6 +44,10 @@ type kernel struct {
 	wasReset   bool          // before a shutdown
 	slowness   time.Duration // of Apply
 	reading    chan struct{} // PortUse receives twice, when it begins and when it ends; nil if it does not wait
+
+	connections int
+	uncountable error
+	countTakes  time.Duration
 }
 
 func (k *kernel) Flows() network.AddressFilter { return k.flows }
@@ -111,7 +115,12 @@ func (k *kernel) Packets() (steering.Packets, error) {
 	return steering.Packets{Steered: map[string]uint64{"n2": 7}}, nil
 }
 
-func (k *kernel) Count(steering.Table) (int, error) { return 5, nil }
+func (k *kernel) Count(steering.Table, network.AddressFilter) (n int, err error) {
+	var takes time.Duration
+	k.change(func() { n, err, takes = k.connections, k.uncountable, k.countTakes })
+	time.Sleep(takes)
+	return n, err
+}
 
 // Lingering has connections to all addresses until they end.
 func (k *kernel) Lingering(t steering.Table) (f network.AddressFilter, err error) {
@@ -280,6 +289,7 @@ func TestClientAndServer(t *testing.T) {
 	if c.Status().Counted {
 		t.Error("connections are counted without a call of Count")
 	}
+	k.change(func() { k.connections = 5 })
 	c.Count(true)
 	wait.AtMost(t, 10*time.Second, "connections are counted", func() bool { return c.Status().Counted && c.Status().Connections == 5 })
 	k.mu.Lock()
@@ -446,6 +456,20 @@ func TestUseOfPortsIsReadWithAHundredthOfACore(t *testing.T) {
 	}
 }
 
+func TestOtherWorkOfTheProcessDoesNotLengthenAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cost := startMeter()
+		go func() {
+			for began := cpuTime(); cpuTime()-began < 20*time.Millisecond; { // the test's clock stands still
+			}
+		}()
+		time.Sleep(time.Millisecond)
+		if got := cost(); got != time.Millisecond {
+			t.Errorf("a reading of 1ms beside other work costs %v", got)
+		}
+	})
+}
+
 func TestLingeringConnectionsAreReportedUntilTheyEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, addr := &kernel{}, netip.MustParseAddr("192.0.2.1")
@@ -489,24 +513,22 @@ func TestLastingFlowsReachTheSpeaker(t *testing.T) {
 	wait.For(t, "the status has the flows", func() bool { return c.Status().Flows == k.flows })
 }
 
-// largeKernel has rules for 100 nodes. Its node is busy, so a reading mostly waits for a core.
+// largeKernel has rules for 100 nodes.
 type largeKernel struct {
 	*kernel
 	reads int
 }
 
-func (k *largeKernel) cpuTime() time.Duration { return time.Duration(k.reads) * 40 * time.Millisecond }
-
 func (k *largeKernel) Packets() (steering.Packets, error) {
 	k.reads++
-	time.Sleep(time.Second)
+	time.Sleep(40 * time.Millisecond)
 	return k.kernel.Packets()
 }
 
 func TestCountersOfManyRulesAreReadSeldom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &largeKernel{kernel: &kernel{}}
-		s := &server{kernel: k, renewed: time.Now(), counters: reading{cpuTime: k.cpuTime}}
+		s := &server{kernel: k, renewed: time.Now()}
 		for range 12 { // a minute
 			if answer, err := s.apply(request{}); err != nil || answer.Packets.Steered["n2"] != 7 {
 				t.Errorf("%+v, %v", answer, err)

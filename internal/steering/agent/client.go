@@ -305,7 +305,7 @@ func (c *Client) record(r request, asked time.Time, answer response, sent *steer
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
 		s.Flushed, s.Lingering, s.NotAsked, s.Preflight = answer.Flushed, answer.Lingering, answer.NotAsked, answer.Preflight
 		s.Flows = answer.Flows
-		s.Connections, s.Counted = answer.Connections, r.Count && !c.recount
+		s.Connections, s.Counted = answer.Connections, !answer.Uncounted && r.Count && !c.recount
 		if r.Table != nil {
 			s.Exits = r.Table.Egress.Pods
 		}

@@ -71,9 +71,9 @@ func (s *server) updatePortUse(ctx context.Context) {
 		if pause = nil; len(table.Egress.Addresses) == 0 {
 			continue
 		}
-		began := cpuTime()
+		cost := startMeter()
 		use, err := s.kernel.PortUse(table)
-		took := cpuTime() - began
+		took := cost()
 		pause = time.After(pauseAfter(renewInterval, took))
 		if err != nil {
 			level.Warn(s.logger).Log("msg", "cannot read how many source ports the connections of pods use", "err", err)
@@ -98,9 +98,9 @@ func (s *server) updateLingering(ctx context.Context) {
 		if !steers {
 			continue
 		}
-		began := cpuTime()
+		cost := startMeter()
 		lingering, err := s.kernel.Lingering(table)
-		next = time.Now().Add(pauseAfter(0, cpuTime()-began))
+		next = time.Now().Add(pauseAfter(0, cost()))
 		if err != nil {
 			level.Warn(s.logger).Log("msg", "cannot read which connections this node still has: others may ask it needlessly", "err", err)
 			continue
@@ -133,8 +133,14 @@ func waitToRead(ctx context.Context, changed <-chan struct{}, timer <-chan time.
 // hundredth of a core.
 func pauseAfter(least, took time.Duration) time.Duration { return max(least, 100*took) }
 
-// cpuTime returns how much this process has used. The time of day would include its waits for a core, and on a busy node lead to
-// pauses of minutes.
+// startMeter returns a function that estimates what the caller's work has cost since. Its duration includes the waits for a core,
+// and on a busy node would lead to pauses of minutes. The CPU time includes other work of this process. So the smaller one counts.
+func startMeter() func() time.Duration {
+	began, used := time.Now(), cpuTime()
+	return func() time.Duration { return min(time.Since(began), cpuTime()-used) }
+}
+
+// cpuTime returns how much this process has used.
 func cpuTime() time.Duration {
 	var used unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &used) // it fails only for an unknown clock

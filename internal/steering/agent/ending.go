@@ -63,10 +63,10 @@ func (s *server) resetKept(ctx context.Context) {
 		if !keeps {
 			continue
 		}
-		began := cpuTime()
+		cost := startMeter()
 		done, more := s.resetOnce(table)
 		if done == (steering.Resets{}) { // the next pod of a rollout must not wait because this one had many connections
-			next = time.Now().Add(pauseAfter(0, cpuTime()-began))
+			next = time.Now().Add(pauseAfter(0, cost()))
 		}
 		if more {
 			again = time.After(renewInterval)

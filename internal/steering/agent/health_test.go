@@ -65,6 +65,7 @@ func newPod(t *testing.T, k *kernel) *pod {
 	go s.probePaths(t.Context())
 	go s.testLeaving(t.Context())
 	go s.resetKept(t.Context())
+	go s.updateCount(t.Context())
 	go p.Run(t.Context())
 	return p
 }

@@ -70,9 +70,9 @@ func (s *server) testLeaving(ctx context.Context) {
 		if len(due) == 0 {
 			continue
 		}
-		began := cpuTime()
+		cost := startMeter()
 		findings, err := s.kernel.Preflight(table, due)
-		took := cpuTime() - began
+		took := cost()
 		if err != nil && !failed {
 			level.Warn(s.logger).Log("msg", "cannot test whether connections would survive a move: no address leaves by choice", "err", err)
 		}

@@ -22,11 +22,8 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-const (
-	// Readings of the kernel can take long. The pause after one is a multiple of its CPU time: the rules' counters use at most 0.2 % of a core, and the
-	// number of connections 1 %.
-	packetsPause, connectionsPause = 500, 100
-)
+// packetsPause is the pause after a reading of the rules' counters, as a multiple of its duration. Changes wait for a reading.
+const packetsPause = 500
 
 // leaveTime is how long a server that is stopped waits for its speakers. Its pod has 10 seconds. Tests shorten it.
 var leaveTime = 8 * time.Second
@@ -59,6 +56,7 @@ func Serve(ctx context.Context, path string, kernel Kernel, logger log.Logger) e
 	go s.resetKept(serving)
 	go s.updatePortUse(serving)
 	go s.updateLingering(serving)
+	go s.updateCount(serving)
 	var speakers sync.WaitGroup
 	for {
 		conn, err := listener.Accept()
@@ -87,6 +85,7 @@ type signals struct {
 	pathsDue    chan struct{} // likewise, for the paths to holders
 	untested    chan struct{} // an address that would leave this node has no valid finding
 	podsChanged chan struct{} // kept connections may have to end
+	uncounted   chan struct{} // the count of connections was discarded
 }
 
 type server struct {
@@ -119,19 +118,17 @@ type server struct {
 	preflight   steering.Preflight     // for these
 
 	packets     steering.Packets // as last read
-	connections int
-	counters    reading // of packets
-	count       reading // of connections
+	nextPackets time.Time        // no reading before this time
+	count       count
 }
 
 func newServer(kernel Kernel, logger log.Logger) *server {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	s := &server{
 		kernel: kernel, logger: logger, speakers: map[chan struct{}]bool{},
-		counters: reading{cpuTime: cpuTime}, count: reading{cpuTime: cpuTime},
 		signals: signals{
 			stuck: signal(), egress: signal(), stopped: signal(), unprobed: signal(), pathsDue: signal(),
-			untested: signal(), podsChanged: signal(),
+			untested: signal(), podsChanged: signal(), uncounted: signal(),
 		},
 	}
 	s.judge.Works = kernel.Steers() && kernel.Inherits() // a pause for the first probes would break connections
@@ -294,22 +291,16 @@ func (s *server) apply(r request) (answer response, err error) {
 		answer.Packets = s.packets
 	}
 	answer.PortUse = s.portUse
-	if r.Recount {
-		s.count.again = time.Time{}
+	if wanted := r.Count && err == nil; r.Recount || wanted != s.count.wanted { // without rules, no connections are kept
+		s.recount(wanted)
 	}
 	if err != nil {
 		return answer, err
 	}
-	if r.Count {
-		err = s.count.read(connectionsPause, func() (err error) {
-			s.connections, err = s.kernel.Count(s.table)
-			return err
-		})
-		answer.Connections = s.connections
-	}
+	answer.Connections, answer.Uncounted = s.count.connections, !s.count.known
 	answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
-	answer.Flows = s.kernel.Flows() // the count may have changed them
-	return answer, err
+	answer.Flows = s.kernel.Flows()
+	return answer, nil
 }
 
 // setTable replaces the Table, and wakes the goroutines whose work it changes.
@@ -320,6 +311,7 @@ func (s *server) setTable(t steering.Table) {
 	if may := t.MayLinger(s.table); may != (network.AddressFilter{}) {
 		s.unread = s.unread.Or(may)
 		idle.Notify(s.stopped)
+		s.recount(s.count.wanted) // connections may have begun since the last count, and a drain ends with the last address
 	}
 	if !t.Egress.HasPortsOf(s.table.Egress) {
 		s.portUse.Elsewhere = nil
@@ -336,30 +328,13 @@ func (s *server) setTable(t steering.Table) {
 }
 
 // renew extends the time for which the rules work, and reads their counters. They are as many as the cluster has nodes.
-func (s *server) renew() error {
-	err := s.counters.read(packetsPause, func() (err error) {
+func (s *server) renew() (err error) {
+	if began := time.Now(); !began.Before(s.nextPackets) {
 		s.packets, err = s.kernel.Packets()
-		return err
-	})
+		s.nextPackets = time.Now().Add(packetsPause * time.Since(began))
+	}
 	if err != nil {
 		return err
 	}
 	return s.kernel.Renew()
-}
-
-// reading is something that is read from the kernel again and again.
-type reading struct {
-	cpuTime func() time.Duration
-	again   time.Time // not before
-}
-
-// read calls a function unless the last call was too recent: the pause after a call is a multiple of the CPU time that it took.
-func (r *reading) read(pause time.Duration, from func() error) error {
-	if time.Now().Before(r.again) {
-		return nil
-	}
-	began := r.cpuTime()
-	err := from()
-	r.again = time.Now().Add((r.cpuTime() - began) * pause)
-	return err
 }

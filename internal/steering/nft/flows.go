@@ -16,7 +16,7 @@ import (
 // Flows returns the addresses to which the rules have seen lasting UDP flows, and those of AssumeLasting. If a firewall has
 // just removed the tables, the last result stands until they are back.
 func (d *Driver) Flows() network.AddressFilter {
-	if addrs, err := d.lasting(); err == nil {
+	if addrs, err := d.lasting(d.applied); err == nil {
 		d.flows = network.AddressFilter{}
 		for _, addr := range addrs {
 			d.flows.Add(addr)
@@ -25,8 +25,8 @@ func (d *Driver) Flows() network.AddressFilter {
 	return d.flows
 }
 
-func (d *Driver) lasting() (out []netip.Addr, err error) {
-	for _, family := range familiesOf(d.applied.UDP) {
+func (d *Driver) lasting(t steering.Table) (out []netip.Addr, err error) {
+	for _, family := range familiesOf(t.UDP) {
 		keys, err := netfilter.Keys(ruleset.Table{Family: family, Name: d.name()}, rules.LastingFlows)
 		if err != nil {
 			return nil, err
@@ -53,12 +53,13 @@ func (d *Driver) AssumeLasting(addrs []netip.Addr) error {
 
 // ForgetEndedFlows removes the addresses from Flows to which the kernel has no flow any more, as after their pods have left.
 // Otherwise other nodes would ask this one for minutes, and lose the first packets of new flows when it reboots.
-func (d *Driver) ForgetEndedFlows() error {
-	addrs, _ := d.lasting() // a firewall may just have removed the tables
+// It can run at the same time as other methods.
+func (d *Driver) ForgetEndedFlows(t steering.Table) error {
+	addrs, _ := d.lasting(t) // a firewall may just have removed the tables
 	if len(addrs) == 0 {
 		return nil
 	}
-	inUse, err := conntrack.WithFlows(d.applied)
+	inUse, err := conntrack.WithFlows(t)
 	if err != nil {
 		return err
 	}

@@ -183,17 +183,18 @@ func TestAddressWhoseFlowsHaveAllEndedIsNoLongerReported(t *testing.T) {
 	for range 2 {
 		c.servedBy("n1", "at first", game...)
 	}
-	c.in("n1", c.drivers["n1"].ForgetEndedFlows)
+	forget := func() error { return c.drivers["n1"].ForgetEndedFlows(c.table("n1")) }
+	c.in("n1", forget)
 	c.expectFlows("while the sessions are silent", "n1", vips...)
 
 	ended := c.table("n1")
 	ended.Kept = map[netip.Addr]steering.Pods{vips[0]: {}}
 	c.in("n1", func() error { return conntrack.ForgetFlows(ended) })
-	c.in("n1", c.drivers["n1"].ForgetEndedFlows)
+	c.in("n1", forget)
 	c.expectFlows("after the flows by IPv4 have ended", "n1", vips[1])
 
 	c.nft("n1", "delete table ip6 herald")
-	c.in("n1", c.drivers["n1"].ForgetEndedFlows) // the reload of a firewall is no error
+	c.in("n1", forget) // the reload of a firewall is no error
 }
 
 func TestDatagramsKeepDontFragmentAsTheirClientHasSetIt(t *testing.T) {
