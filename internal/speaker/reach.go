@@ -104,7 +104,7 @@ func (r *reachPart) update(c *changes) time.Time {
 	addrs := slices.Collect(maps.Keys(c.announced))
 	all := r.updateRequest(c.Nodes, c.now) || r.wish == nil || c.sessions
 	r.stale = r.stale || all // a request is also answered with what cannot be tried
-	if c.ring || c.Nodes != nil || c.links || all {
+	if c.ring || c.Nodes != nil || c.Config != nil || c.links || all {
 		all = r.updatePaths() || all || c.Nodes != nil && len(r.state.OnNodes) > 0
 	}
 	if all {

@@ -191,6 +191,23 @@ func TestNodesWithoutARouterInTheirSubnetLeaveAllChecksToTheOthers(t *testing.T)
 	})
 }
 
+// The sessions of this node need not change with the peers.
+func TestWitnessesAreChosenAgainWhenThePeersChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorldWith(t, func(l *Loop) {
+			l.TryAddresses(&fakeReach{})
+			l.SpeakBGP(&fakeBGP{changed: make(chan struct{}, 1)}, time.Second)
+		})
+		w.ring.become(nil, alive("n2", on("eth0", "192.0.2.0/24")))
+		time.Sleep(time.Minute) // driven time
+		w.peerWith(router("tor", "192.0.2.1"))
+		synctest.Wait()
+		if groups := slices.Collect(maps.Values(partOf[*reachPart](w.loop).routed)); !slices.Contains(groups, true) {
+			t.Error("n1 has a peer, and is a witness of no group")
+		}
+	})
+}
+
 func TestAddressesOfNodesAreTriedAndNotAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		driver := &fakeReach{}
