@@ -259,13 +259,15 @@ func (a *address) returnsTo(self string) string {
 	return d.node
 }
 
-// passesTo returns the next speaker by name if this node was just given an address whose Service it does not know, and else "".
-// If that one is not eligible, the heirs take their turns. Each node passes an address on only once, because the Service may be gone.
-func (a *address) passesTo(s *cluster.State) string {
-	wasGiven := a.claim.Node == s.Self && a.outbid && len(a.decision.Services) == 0
-	if !wasGiven || a.passed || a.claim.Last() {
-		return ""
-	}
+// isToBePassedOn reports whether this node was given an address whose Service it does not know. The next speaker gets it; if that one
+// is not eligible, the heirs take their turns. Each node passes an address on only once, because the Service may be gone.
+func (a *address) isToBePassedOn(self string) bool {
+	wasGiven := a.claim.Node == self && a.outbid && len(a.decision.Services) == 0
+	return wasGiven && !a.passed && !a.claim.Last()
+}
+
+// nextSpeaker returns the speaker that follows this one by name, or "" if no other one is present.
+func nextSpeaker(s *cluster.State) string {
 	cannotTake := func(node string) bool { return node == s.Self || s.Fate(node) != cluster.Present }
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Members)), cannotTake)
 	if len(others) == 0 {

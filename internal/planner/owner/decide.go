@@ -263,11 +263,13 @@ func (p *Planner) decide(a *address, f *election.Field, heir string) Decision {
 
 // release withdraws an address that no Service holds, and deletes its claim after UnheldTime.
 func (p *Planner) release(a *address, now time.Time, out *Plan) {
-	if next := a.passesTo(p.cluster); next != "" && p.started {
-		a.claim, a.passed = p.nextClaim(a, next, now), true
+	if !p.started || !a.isToBePassedOn(p.self) {
+		a.outbid = false
+	} else if next := nextSpeaker(p.cluster); next != "" { // else when a member arrives
+		a.claim, a.passed, a.outbid = p.nextClaim(a, next, now), true, false
 		out.Claims = append(out.Claims, a.claim)
 	}
-	a.dispute, a.outbid = nil, false
+	a.dispute = nil
 	if a.unheld.IsZero() {
 		a.unheld = now
 	}

@@ -232,7 +232,7 @@ func (p *Planner) Changed(c cluster.Changes) {
 		return
 	}
 	for a := range p.timed {
-		if a.vacant != nil || a.hasMisjudgedMajority(p.cluster, c.At) {
+		if a.vacant != nil || a.isToBePassedOn(p.self) || a.hasMisjudgedMajority(p.cluster, c.At) {
 			p.dirty[a.addr] = struct{}{}
 		}
 	}
