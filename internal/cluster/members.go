@@ -30,6 +30,7 @@ type Moments struct {
 	Lost     Moment // a member was lost, or this node began to see the majority
 	Linked   Moment // this node got an interface, or hears others again on a link
 	appeared Moment // a member joined that has not reported its interfaces
+	met      Moment // a speaker joined, or replaced one that was away
 	slept    Moment // this speaker was suspended
 }
 
@@ -95,6 +96,9 @@ func (s *State) setMember(m network.Member) bool {
 	case !was && !m.Offers():
 		s.appeared.now = true
 	}
+	if !m.Away && (!was || before.Away) {
+		s.met.now = true
+	}
 	if m.Node == s.Self && (silent(before) && !silent(m) || len(before.Health.Interfaces) < len(m.Health.Interfaces)) {
 		s.Linked.now = true
 	}
@@ -126,6 +130,9 @@ func silent(m network.Member) bool {
 
 // LinkSettled returns from when on a failed link is the owner's own fault. When a switch is back, some ports forward before others.
 func (m *Moments) LinkSettled() time.Time { return m.Linked.At.Add(NewsTime) }
+
+// Informed returns from when on this node has the claims of all members. They can arrive after the news that a speaker is there.
+func (m *Moments) Informed() time.Time { return m.met.At.Add(NewsTime) }
 
 // HasFailed reports whether the link of one of this node's interfaces has failed.
 func (s *State) HasFailed(ifname string) bool {
@@ -179,7 +186,7 @@ func (s *State) SpeaksFor(node string) bool {
 
 // updateView updates how much of the cluster this node sees, and when something last happened.
 func (s *State) updateView(now time.Time) {
-	for _, m := range []*Moment{&s.Arrived, &s.Offered, &s.appeared, &s.Lost, &s.Linked, &s.slept} {
+	for _, m := range []*Moment{&s.Arrived, &s.Offered, &s.appeared, &s.met, &s.Lost, &s.Linked, &s.slept} {
 		m.update(now)
 	}
 	for node, g := range s.Back {

@@ -266,11 +266,12 @@ func (a *address) isToBePassedOn(self string) bool {
 	return wasGiven && !a.passed && !a.claim.Last()
 }
 
-// nextSpeaker returns the speaker that follows this one by name, or "" if no other one is present.
-func nextSpeaker(s *cluster.State) string {
+// nextSpeaker returns the speaker that follows this one by name, or "" if no other one is present. It also returns "" while the claims
+// of a new member may be on their way: another node may have taken the address while this one was cut off.
+func nextSpeaker(s *cluster.State, now time.Time) string {
 	cannotTake := func(node string) bool { return node == s.Self || s.Fate(node) != cluster.Present }
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Members)), cannotTake)
-	if len(others) == 0 {
+	if len(others) == 0 || now.Before(s.Informed()) {
 		return ""
 	}
 	next, _ := slices.BinarySearch(others, s.Self)
@@ -295,6 +296,9 @@ func (p *Planner) setWake(a *address, now time.Time) {
 	}
 	if !a.unheld.IsZero() {
 		sooner(a.unheld.Add(UnheldTime))
+	}
+	if a.isToBePassedOn(p.self) && p.cluster.Informed().After(now) {
+		sooner(p.cluster.Informed())
 	}
 	if a.vacant != nil {
 		_, next := p.turn(a, now)

@@ -265,7 +265,7 @@ func (p *Planner) decide(a *address, f *election.Field, heir string) Decision {
 func (p *Planner) release(a *address, now time.Time, out *Plan) {
 	if !p.started || !a.isToBePassedOn(p.self) {
 		a.outbid = false
-	} else if next := nextSpeaker(p.cluster); next != "" { // else when a member arrives
+	} else if next := nextSpeaker(p.cluster, now); next != "" { // else later
 		a.claim, a.passed, a.outbid = p.nextClaim(a, next, now), true, false
 		out.Claims = append(out.Claims, a.claim)
 	}

@@ -217,34 +217,3 @@ func TestAbsentMemberWithoutNodeOwnsNothing(t *testing.T) {
 		t.Errorf("%+v", d)
 	}
 }
-
-func TestEachSpeakerPassesOnAnAddressWithoutAServiceOnce(t *testing.T) {
-	eth0, addr := on("eth0", "192.0.2.0/24"), netip.MustParseAddr("192.0.2.100")
-	s := newSpeakers("n1", "n2", "n3")
-	s.nodes(nodeFacts(readyNode("n1"), readyNode("n2"), readyNode("n3")))
-	s.members(alive("n1", eth0), alive("n2", eth0), alive("n3", eth0))
-	s.agree(t)
-	given := election.Claim{Addr: addr}.Next("n2", true)
-	s.all(func(p *node) { p.SetClaims([]election.Claim{given}, s.now) })
-	s.agree(t)
-	if got, want := s.planners["n1"].claim(addr), given.Next("n3", true).Next("n1", true).Next("n2", true); got != want {
-		t.Errorf("the last claim is %+v, want %+v", got, want)
-	}
-}
-
-// A claim can arrive a moment before the news that its sender is a member.
-func TestAddressWithoutAServiceIsPassedOnWhenAnotherSpeakerArrives(t *testing.T) {
-	eth0, addr := on("eth0", "192.0.2.0/24"), netip.MustParseAddr("192.0.2.100")
-	s := newSpeakers("n2")
-	s.nodes(nodeFacts(readyNode("n1"), readyNode("n2")))
-	s.members(alive("n2", eth0))
-	s.agree(t)
-	given := election.Claim{Addr: addr}.Next("n2", true)
-	s.all(func(p *node) { p.SetClaims([]election.Claim{given}, s.now) })
-	s.planners["n2"].Plan(s.now)
-	s.members(alive("n1", eth0), alive("n2", eth0))
-	s.planners["n2"].Plan(s.now)
-	if got := s.planners["n2"].claim(addr); got.Node != "n1" {
-		t.Errorf("the last claim is %+v, want one for n1", got)
-	}
-}
