@@ -60,6 +60,9 @@ type SourcePorts struct {
 	Among uint32
 	// Kept are ranges of other nodes in which the member's pods still have connections.
 	Kept PortRanges
+	// ByAddress means that the member can set the ports of a Service aside at its own address alone. Earlier builds set them aside
+	// at all addresses.
+	ByAddress bool
 }
 
 // Unknown is the value of SourcePorts.Among until the speaker knows what its pods use.
