@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/go-kit/log/level"
 
 	"heraldlb.io/herald/internal/cmdline"
+	"heraldlb.io/herald/internal/metrics"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/privilege"
 	"heraldlb.io/herald/internal/steering"
@@ -70,9 +72,13 @@ func serveHealth(ctx context.Context, address, socket string, logger log.Logger)
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})
-	server := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	server := &http.Server{Handler: mux}
 	context.AfterFunc(ctx, func() { server.Close() })
-	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+	listener, err := net.Listen("tcp", address)
+	if err == nil {
+		err = metrics.Serve(server, listener)
+	}
+	if !errors.Is(err, http.ErrServerClosed) {
 		level.Error(logger).Log("msg", "cannot serve the liveness probe: set another port for it and for --health-bind", "err", err)
 	}
 }

@@ -91,12 +91,20 @@ func (p *memoryPort) Dial(a netip.AddrPort, timeout time.Duration) (net.Conn, er
 	}
 	client, server := net.Pipe()
 	select {
-	case to.streams <- server:
+	case to.streams <- pipeFrom{server, p.addr}:
 		return client, nil
 	case <-time.After(timeout):
 		return nil, os.ErrDeadlineExceeded
 	}
 }
+
+// pipeFrom is a connection that a port has accepted from an address.
+type pipeFrom struct {
+	net.Conn
+	from netip.AddrPort
+}
+
+func (p pipeFrom) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(p.from) }
 
 func (p *memoryPort) Close() {
 	if p.network.ports.CompareAndDelete(p.addr, p) {

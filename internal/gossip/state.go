@@ -3,6 +3,7 @@ package gossip
 import (
 	"errors"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -73,6 +74,13 @@ func (s *state) setReady(err error) {
 // wants reports whether a node is an expected member. s.mu must be held.
 func (s *state) wants(node string) bool {
 	return slices.ContainsFunc(s.wanted, func(p Peer) bool { return p.Node == node })
+}
+
+// expects reports whether an expected member has an address.
+func (s *state) expects(addr netip.Addr) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.wanted, func(p Peer) bool { return p.Addr.Addr() == addr })
 }
 
 // absentPeers returns the expected members that are not alive. s.mu must be held.

@@ -11,10 +11,21 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"heraldlb.io/herald/internal/sockets"
 )
 
 // labelHeader is the first byte of a packet with a cluster label. The length of the label and the label follow.
 const labelHeader = 244
+
+// Memberlist reads a whole message of a TCP connection before it can authenticate it. These are the limits for all such
+// connections together. Addresses of nodes have limits of their own, so that no other host can displace them.
+const (
+	// nodeStreams has room for all members that contact this one at once, and nodeBytes for 30 full states of 10,000 claims.
+	nodeStreams, nodeBytes = 512, 16 << 20
+	// Other addresses can be those of members too: of a Node that is still unknown here, or of its second network.
+	otherStreams, otherBytes = 256, 4 << 20
+)
 
 // transport connects memberlist and the ring to the gossip port. It replaces memberlist's own transport, which allocates
 // 64 KiB for each received packet.
@@ -26,12 +37,16 @@ type transport struct {
 	done    chan struct{}
 	stop    sync.Once
 	running sync.WaitGroup
+
+	nodes, others sockets.Budget // of received streams
 }
 
 func newTransport(ring *Ring, port Port) *transport {
 	return &transport{
 		ring: ring, port: port,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}),
+		nodes:  sockets.Budget{Places: nodeStreams, Bytes: nodeBytes},
+		others: sockets.Budget{Places: otherStreams, Bytes: otherBytes},
 	}
 }
 
@@ -72,6 +87,7 @@ func (t *transport) accept() {
 			}
 			return
 		}
+		conn = t.admit(conn)
 		select {
 		case t.streams <- conn:
 		case <-t.done:
@@ -79,6 +95,14 @@ func (t *transport) accept() {
 			return
 		}
 	}
+}
+
+// admit puts a connection under the limits for its address.
+func (t *transport) admit(conn net.Conn) net.Conn {
+	if t.ring.expects(sockets.Host(conn.RemoteAddr().String())) {
+		return t.nodes.Admit(conn)
+	}
+	return t.others.Admit(conn)
 }
 
 // pause waits briefly after an error, for example when there are too many open files. It returns false if the transport

@@ -4,12 +4,15 @@ import (
 	"context"
 	"crypto/sha256"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
 	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 	"k8s.io/apimachinery/pkg/util/cache"
+
+	"heraldlb.io/herald/internal/sockets"
 )
 
 type Reviewer interface {
@@ -26,7 +29,11 @@ const (
 	maxAnswers = 256
 	// maxReviews is the maximum number of simultaneous requests to the Reviewer. It protects the API server if a client
 	// sends many tokens.
-	maxReviews    = 4
+	maxReviews = 4
+	// reviewTurn is how long each of them counts at least, which allows 20 per second.
+	reviewTurn = 200 * time.Millisecond
+	// maxWaiting is how many clients can wait for a review. The last one has its turn well within reviewTimeout.
+	maxWaiting    = 32
 	reviewTimeout = 5 * time.Second
 )
 
@@ -35,6 +42,7 @@ type guard struct {
 	reviewer Reviewer
 	logger   log.Logger
 	turns    chan struct{}
+	waiting  sockets.Budget        // for a turn
 	answers  *cache.LRUExpireCache // by hash of the token, which itself is not stored
 }
 
@@ -44,7 +52,10 @@ type answer struct {
 }
 
 func newGuard(r Reviewer, logger log.Logger) *guard {
-	return &guard{reviewer: r, logger: logger, turns: make(chan struct{}, maxReviews), answers: cache.NewLRUExpireCache(maxAnswers)}
+	return &guard{
+		reviewer: r, logger: logger, answers: cache.NewLRUExpireCache(maxAnswers),
+		turns: make(chan struct{}, maxReviews), waiting: sockets.Budget{Places: maxWaiting},
+	}
 }
 
 // admit returns a handler that passes authorized requests to next.
@@ -56,7 +67,7 @@ func (g *guard) admit(next http.Handler) http.Handler {
 			http.Error(w, "a bearer token is needed", http.StatusUnauthorized)
 			return
 		}
-		a, err := g.review(r.Context(), token, r.URL.Path)
+		a, err := g.review(r.Context(), sockets.Host(r.RemoteAddr), token, r.URL.Path)
 		switch {
 		case err != nil:
 			level.Debug(g.logger).Log("msg", "cannot find out who wants to read the metrics", "err", err)
@@ -74,19 +85,18 @@ func (g *guard) admit(next http.Handler) http.Handler {
 
 // review returns the cached answer for a token, or asks the Reviewer. The cache does not contain paths, because there
 // is only one guarded path.
-func (g *guard) review(ctx context.Context, token, path string) (answer, error) {
+func (g *guard) review(ctx context.Context, client netip.Addr, token, path string) (answer, error) {
 	key := sha256.Sum256([]byte(token))
 	if a, ok := g.answers.Get(key); ok {
 		return a.(answer), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
-	select {
-	case g.turns <- struct{}{}:
-		defer func() { <-g.turns }()
-	case <-ctx.Done():
-		return answer{}, context.Cause(ctx)
+	if err := g.awaitTurn(ctx, client); err != nil {
+		return answer{}, err
 	}
+	ends := time.Now().Add(reviewTurn)
+	defer func() { time.AfterFunc(time.Until(ends), func() { <-g.turns }) }()
 	user, allowed, err := g.reviewer.Review(ctx, token, path)
 	if err != nil {
 		return answer{}, err
@@ -97,4 +107,17 @@ func (g *guard) review(ctx context.Context, token, path string) (answer, error) 
 	}
 	g.answers.Add(key, answer{user, allowed}, ttl)
 	return answer{user, allowed}, nil
+}
+
+// awaitTurn takes one of the turns. It fails if the client is displaced while it waits.
+func (g *guard) awaitTurn(ctx context.Context, client netip.Addr) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer g.waiting.Join(client, cancel).Leave()
+	select {
+	case g.turns <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }

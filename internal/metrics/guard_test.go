@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -104,7 +105,7 @@ func TestReviewsAreLimited(t *testing.T) {
 		var inTime atomic.Int64
 		for i := range 100 {
 			go func() {
-				if _, err := g.review(t.Context(), fmt.Sprint("guess", i), "/metrics"); err == nil {
+				if _, err := g.review(t.Context(), netip.Addr{}, fmt.Sprint("guess", i), "/metrics"); err == nil {
 					inTime.Add(1)
 				}
 			}()

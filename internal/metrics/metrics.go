@@ -67,10 +67,9 @@ func (s Server) Run(ctx context.Context) error {
 		return fmt.Errorf("serve metrics and health probes on %s: %w (another address: --metrics-bind)", o.Bind, err)
 	}
 	srv := &http.Server{
-		Handler:           h,
-		ReadHeaderTimeout: 5 * time.Second,
-		IdleTimeout:       5 * time.Minute,                                                // longer than Prometheus' usual interval
-		ErrorLog:          stdlog.New(log.NewStdlibAdapter(level.Debug(s.Logger)), "", 0), // errors of single clients
+		Handler:     h,
+		IdleTimeout: 5 * time.Minute,                                                // longer than Prometheus' usual interval
+		ErrorLog:    stdlog.New(log.NewStdlibAdapter(level.Debug(s.Logger)), "", 0), // errors of single clients
 	}
 	context.AfterFunc(ctx, func() { srv.Close() })
 	if s.encrypted() {
@@ -78,11 +77,8 @@ func (s Server) Run(ctx context.Context) error {
 			l.Close()
 			return err
 		}
-		err = srv.ServeTLS(l, "", "")
-	} else {
-		err = srv.Serve(l)
 	}
-	if err != http.ErrServerClosed {
+	if err := Serve(srv, l); err != http.ErrServerClosed {
 		return fmt.Errorf("serve metrics and health probes on %s: %w", o.Bind, err)
 	}
 	return nil
@@ -112,7 +108,7 @@ func (s Server) handler() (http.Handler, error) {
 	case (o.TLSCertFile == "") != (o.TLSKeyFile == ""):
 		return nil, errors.New("--metrics-tls-cert-file and --metrics-tls-key-file must be set together")
 	}
-	read := promhttp.HandlerFor(s.Registry, promhttp.HandlerOpts{})
+	read := limitScrapes(promhttp.HandlerFor(s.Registry, promhttp.HandlerOpts{}))
 	if s.guarded() {
 		read = newGuard(s.Reviewer, s.Logger).admit(read)
 	}
