@@ -93,6 +93,7 @@ const (
 	flagFlowRules        = 1 << 0
 	flagFlows            = 1 << 1 // the filter follows
 	flagSeesEarlierRules = 1 << 2
+	flagPortsByAddress   = 1 << 3
 )
 
 const (
@@ -237,13 +238,13 @@ func (m meta) furtherFlags() byte {
 
 func (m meta) udpFlags() byte {
 	return flag(m.Rules == network.FlowRules, flagFlowRules) | flag(m.Flows != network.AddressFilter{}, flagFlows) |
-		flag(m.SeesEarlierRules, flagSeesEarlierRules)
+		flag(m.SeesEarlierRules, flagSeesEarlierRules) | flag(m.Ports.ByAddress, flagPortsByAddress)
 }
 
 // readUDP reads these flags, and what follows them.
 func (m *meta) readUDP(r *reader) {
 	flags := r.byte()
-	m.SeesEarlierRules = flags&flagSeesEarlierRules != 0
+	m.SeesEarlierRules, m.Ports.ByAddress = flags&flagSeesEarlierRules != 0, flags&flagPortsByAddress != 0
 	if flags&flagFlowRules != 0 {
 		m.Rules = network.FlowRules
 	}

@@ -37,7 +37,7 @@ func TestHealthEncoding(t *testing.T) {
 		{SeesEarlierRules: true},
 		{ServicePathSilent: true, Lingering: network.AddressFilter{1, 31: 0x80}},
 		{Reached: []string{"n1", "n2"}},
-		{Reached: []string{"n1"}, Ports: network.SourcePorts{Among: 0x12345678, Kept: network.PortRanges{1 << 63, 15: 1}}},
+		{Reached: []string{"n1"}, Ports: network.SourcePorts{Among: 0x12345678, Kept: network.PortRanges{1 << 63, 15: 1}, ByAddress: true}},
 		{Interfaces: []Interface{
 			{Name: "eth0", MAC: network.MAC{2, 0, 0, 0, 1, 0x11}, ARP: true, NDP: true, Subnets: []netip.Prefix{
 				netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("198.51.100.128/25"),
