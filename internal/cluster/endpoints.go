@@ -31,9 +31,9 @@ var APIService = types.NamespacedName{Namespace: corev1.NamespaceDefault, Name: 
 type Endpoint struct {
 	Node        string // "" if it is outside of the cluster, such as a virtual machine
 	Ready       bool
-	Unready     bool         // it is neither ready nor being deleted
-	Terminating bool         // it still serves: kube-proxy uses it if no endpoint of its node is ready (KEP-1669)
-	Pod         []netip.Addr // its addresses, if it is a pod on the speaker's own node
+	Unready     bool       // it is neither ready nor being deleted
+	Terminating bool       // it still serves: kube-proxy uses it if no endpoint of its node is ready (KEP-1669)
+	Pod         netip.Addr // its address, if it is a pod on the speaker's own node
 
 	template   uint64 // see templateOf
 	forOwnNode bool   // its hints name its own node, and no other
@@ -47,42 +47,51 @@ type Listed struct {
 	Deleted bool // its pod is ending
 }
 
-// byController is the value of the label discoveryv1.LabelManagedBy on EndpointSlices for the pods that a Service selects. Kubernetes' controller
-// corrects all slices with it. Users can write others, with any address (CVE-2021-25740).
+// byController is the value of the label discoveryv1.LabelManagedBy on EndpointSlices for the pods that a Service selects.
 const byController = "endpointslice-controller.k8s.io"
+
+// isCorrected reports whether Kubernetes' controller makes an EndpointSlice list only the pods that its Service selects. Users can
+// write slices with any address (CVE-2021-25740), and with any label. The controller corrects or deletes those with its own label,
+// but ignores a slice that is being deleted, which a finalizer keeps for ever.
+func isCorrected(s *discoveryv1.EndpointSlice) bool {
+	return s.Labels[discoveryv1.LabelManagedBy] == byController && s.DeletionTimestamp == nil
+}
 
 // EndpointsOf returns the Endpoints of an API object for the speaker of the node self. Conditions that are not set count as true.
 func EndpointsOf(s *discoveryv1.EndpointSlice, self string) Endpoints {
 	out := Endpoints{Service: types.NamespacedName{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}, Family: s.AddressType}
+	listsPods := isCorrected(s)
 	for _, e := range s.Endpoints {
 		is := Endpoint{Node: ptr.Deref(e.NodeName, ""), Ready: ptr.Deref(e.Conditions.Ready, true), template: templateOf(e)}
 		is.Unready = !is.Ready && !ptr.Deref(e.Conditions.Terminating, false)
 		is.Terminating = !is.Ready && !is.Unready && ptr.Deref(e.Conditions.Serving, true)
 		is.forOwnNode = e.Hints != nil && slices.Equal(e.Hints.ForNodes, []discoveryv1.ForNode{{Name: is.Node}})
 		out.Identity += identityOf(e)
-		if is.Node != "" && is.Node == self && s.Labels[discoveryv1.LabelManagedBy] == byController {
-			for _, text := range e.Addresses {
-				if addr, err := netip.ParseAddr(text); err == nil {
-					is.Pod = append(is.Pod, addr)
-				}
-			}
-		}
-		if len(e.Addresses) > 0 {
-			if addr, err := netip.ParseAddr(e.Addresses[0]); err == nil { // kube-proxy uses only the first one
-				out.Listed = append(out.Listed, Listed{
-					Addr: addr, Node: is.Node, Serves: is.Ready || is.Terminating, Deleted: ptr.Deref(e.Conditions.Terminating, false),
-				})
+		if addr := addressOf(e); addr.IsValid() {
+			out.Listed = append(out.Listed, Listed{
+				Addr: addr, Node: is.Node, Serves: is.Ready || is.Terminating, Deleted: ptr.Deref(e.Conditions.Terminating, false),
+			})
+			if listsPods && is.Node != "" && is.Node == self {
+				is.Pod = addr
 			}
 		}
 		out.All = append(out.All, is)
 	}
-	if slices.ContainsFunc(out.All, func(e Endpoint) bool { return len(e.Pod) > 0 }) {
+	if slices.ContainsFunc(out.All, func(e Endpoint) bool { return e.Pod.IsValid() }) {
 		out.UDP = udpPorts(s.Ports)
 	}
 	if out.Service == APIService {
 		out.APIServers = socketsIn(s)
 	}
 	return out
+}
+
+// addressOf returns the address of an endpoint, or the zero Addr. kube-proxy uses only the first one.
+func addressOf(e discoveryv1.Endpoint) (addr netip.Addr) {
+	if len(e.Addresses) > 0 {
+		addr, _ = netip.ParseAddr(e.Addresses[0])
+	}
+	return addr
 }
 
 // socketsIn returns each address of an EndpointSlice with each of its ports.
@@ -151,35 +160,39 @@ func podsIn(slices []Endpoints) map[netip.Addr]string {
 	var out map[netip.Addr]string
 	for _, s := range slices {
 		for _, e := range s.All {
-			for _, addr := range e.Pod {
-				if out == nil {
-					out = map[netip.Addr]string{}
-				}
-				out[addr] = e.Node
+			if !e.Pod.IsValid() {
+				continue
 			}
+			if out == nil {
+				out = map[netip.Addr]string{}
+			}
+			out[e.Pod] = e.Node
 		}
 	}
 	return out
 }
 
-// serversIn returns the sockets at which the pods on the speaker's own node receive packets for UDP ports of a Service, by name, with these ports.
-func serversIn(slices []Endpoints, ports map[string]uint16) map[netip.AddrPort]uint16 {
+// serversIn returns the sockets at which a pod on the speaker's own node receives packets for UDP ports of a Service, by name, with these ports.
+// Only one pod of each family can send from them, so it takes the first that serves. With all pods, the result could have millions of entries.
+func serversIn(all []Endpoints, ports map[string]uint16) map[netip.AddrPort]uint16 {
 	var out map[netip.AddrPort]uint16
-	for _, s := range slices {
+	found := map[discoveryv1.AddressType]bool{}
+	for _, s := range all {
+		i := slices.IndexFunc(s.All, func(e Endpoint) bool { return e.Pod.IsValid() && (e.Ready || e.Terminating) })
+		if i < 0 || found[s.Family] {
+			continue
+		}
+		found[s.Family] = true
 		for name, target := range s.UDP {
 			port, known := ports[name]
-			for _, e := range s.All {
-				for _, addr := range e.Pod {
-					at := netip.AddrPortFrom(addr, target)
-					if other, has := out[at]; !known || has && other < port {
-						continue
-					}
-					if out == nil {
-						out = map[netip.AddrPort]uint16{}
-					}
-					out[at] = port
-				}
+			at := netip.AddrPortFrom(s.All[i].Pod, target)
+			if other, has := out[at]; !known || has && other < port {
+				continue
 			}
+			if out == nil {
+				out = map[netip.AddrPort]uint16{}
+			}
+			out[at] = port
 		}
 	}
 	return out

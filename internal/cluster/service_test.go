@@ -129,7 +129,10 @@ func TestUDPSocketsOfPods(t *testing.T) {
 		{Name: "web", Port: 80, Protocol: corev1.ProtocolTCP}, {Name: "rtp", Port: 7078, Protocol: corev1.ProtocolUDP}}
 	here, elsewhere := endpoint("n1", nil, nil), endpoint("n2", nil, nil)
 	here.Addresses, elsewhere.Addresses = []string{"10.244.1.2"}, []string{"10.244.2.2"}
-	s := slice("a", "pbx", here, elsewhere)
+	starting := endpoint("n1", new(bool), nil)
+	starting.Addresses = []string{"10.244.1.3"}
+	here.Addresses = append(here.Addresses, "10.244.1.4") // kube-proxy ignores it
+	s := slice("a", "pbx", starting, here, elsewhere)
 	for _, p := range []struct {
 		name     string
 		target   int32
@@ -149,6 +152,9 @@ func TestPodsOfAServiceAreThoseThatItSelects(t *testing.T) {
 	for name, edit := range map[string]func(*corev1.Service, *discoveryv1.EndpointSlice){
 		"a user has written the slice": func(_ *corev1.Service, s *discoveryv1.EndpointSlice) { delete(s.Labels, discoveryv1.LabelManagedBy) },
 		"the Service selects no pods":  func(svc *corev1.Service, _ *discoveryv1.EndpointSlice) { svc.Spec.Selector = nil },
+		"a finalizer keeps the slice from being corrected": func(_ *corev1.Service, s *discoveryv1.EndpointSlice) {
+			s.DeletionTimestamp, s.Finalizers = &metav1.Time{}, []string{"example.com/stay"}
+		},
 		"it is a copy of a user's Endpoints": func(_ *corev1.Service, s *discoveryv1.EndpointSlice) {
 			s.Labels[discoveryv1.LabelManagedBy] = "endpointslicemirroring-controller.k8s.io"
 		},
