@@ -23,6 +23,8 @@ type State struct {
 	Holders  byAddress // of the addresses that speakers announce
 	OnNodes  byAddress // of the addresses of nodes
 
+	WithEgress EgressIndex
+
 	Nodes   map[string]Node
 	Members map[string]network.Member // of the gossip ring, by node
 	Gone    map[string]*Absentee      // nodes that the ring has lost
@@ -59,6 +61,7 @@ func New(self string) *State {
 		Services:    map[types.NamespacedName]Service{},
 		Holders:     byAddress{},
 		OnNodes:     byAddress{},
+		WithEgress:  newEgressIndex(),
 		Nodes:       map[string]Node{},
 		Members:     map[string]network.Member{},
 		Gone:        map[string]*Absentee{},
@@ -121,6 +124,7 @@ func (s *State) SetConfig(c *config.Config) {
 	}
 	s.Config, s.changes.Config = c, true
 	clear(s.electorates)
+	s.indexAllEgress()
 }
 
 // SetNodes sets all Nodes, by name.
@@ -154,6 +158,7 @@ func (s *State) SetService(key types.NamespacedName, c Service) {
 	} else {
 		s.Services[key] = c
 	}
+	s.indexEgress(key, old, c)
 }
 
 // byAddress has the Services that share each address, sorted. Each slice is replaced and never changed.

@@ -3,6 +3,7 @@ package steering
 import (
 	"net/netip"
 	"reflect"
+	"slices"
 
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
@@ -19,6 +20,9 @@ type Egress struct {
 	// Addresses are the external addresses that pods of any node use, with the destinations to which pods keep their own
 	// address.
 	Addresses map[netip.Addr][]netip.Prefix
+	// Ports are the ports of Services at these addresses that could be taken for source ports; sorted. Packets to them are not
+	// answers. Pods with such an address open no connections in their ranges.
+	Ports map[netip.Addr][]uint16 `json:",omitempty"`
 	// Holders has for each range of source ports the node whose pods have connections from it, as an index into Table.Nodes, or Nobody.
 	Holders []int
 	// Open are the ranges of this node in which its pods open new connections.
@@ -30,6 +34,21 @@ type Egress struct {
 // HasPortsOf reports whether pods open connections from the same addresses and ports as with another Egress.
 func (e Egress) HasPortsOf(other Egress) bool {
 	return e.Open == other.Open && reflect.DeepEqual(e.Addresses, other.Addresses)
+}
+
+// OpenAt returns the ranges in which the pods of this node open connections from an address.
+func (e Egress) OpenAt(addr netip.Addr) network.PortRanges {
+	var taken network.PortRanges
+	for _, port := range e.Ports[addr] {
+		taken.Add(RangeOf(port))
+	}
+	return e.Open.Without(taken)
+}
+
+// IsServicePort reports whether a port is in Ports.
+func (e Egress) IsServicePort(at netip.AddrPort) bool {
+	_, is := slices.BinarySearch(e.Ports[at.Addr()], at.Port())
+	return is
 }
 
 // Holds reports whether connections from this source port belong to pods of this node.
@@ -60,6 +79,12 @@ const (
 	portsPerRange = 1 << 16 / Buckets
 	firstPort     = 1024
 )
+
+// AmongSourcePorts returns those of some sorted ports that nodes can use as source ports.
+func AmongSourcePorts(ports []uint16) []uint16 {
+	first, _ := slices.BinarySearch(ports, firstPort)
+	return ports[first:]
+}
 
 // RangeOf returns the range that a port belongs to, and PortsIn the first and last port of a range.
 func RangeOf(port uint16) int { return int(port) / portsPerRange }

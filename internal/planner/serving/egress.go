@@ -12,8 +12,8 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
-	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/election"
+	"heraldlb.io/herald/internal/service"
 	"heraldlb.io/herald/internal/steering"
 )
 
@@ -34,77 +34,66 @@ type applicant struct {
 }
 
 // Egress returns which pods of this node use an external address for connections to the outside, and how far that works for each Service with
-// pods here. links are those of Update.
+// pods here. Namespaces take turns in this list. links are those of Update. Only a change of the addresses with egress, or of their ports,
+// makes it read Services without pods here.
 func (s *Planner) Egress(links []steering.Link, now time.Time) (steering.Egress, []Egress) {
-	applicants := s.applicants()
-	if len(applicants) == 0 {
+	if len(s.cluster.WithEgress.Policies) == 0 {
 		return steering.Egress{}, nil
 	}
-	reasons := map[netip.Addr]string{}
+	addresses := &s.ports.addresses
+	addresses.update(s.cluster)
 	plan := egressPlan{
-		Egress: steering.Egress{Pods: map[netip.Addr]steering.Exit{}, Servers: map[netip.AddrPort]uint16{}, Addresses: map[netip.Addr][]netip.Prefix{}, Hosts: s.hosts()},
-		users:  map[netip.Addr]types.NamespacedName{},
-		unreturned: func(addr netip.Addr) string {
-			if _, known := reasons[addr]; !known {
-				reasons[addr] = s.unreturned(addr, links, now)
-			}
-			return reasons[addr]
+		Egress: steering.Egress{
+			Pods: map[netip.Addr]steering.Exit{}, Servers: map[netip.AddrPort]uint16{},
+			Addresses: addresses.excepted, Ports: addresses.ports, Hosts: s.hosts(),
 		},
+		index: &s.cluster.WithEgress,
+		users: map[netip.Addr]types.NamespacedName{},
 		alone: func(addr netip.Addr) bool {
 			return !slices.ContainsFunc(s.best(addr, func(string) bool { return true }), func(c election.Candidate) bool { return c.Node != s.cluster.Self })
 		},
 	}
-	var reserved []uint16 // ports of Services at these addresses, from which no other connections of pods come
-	for _, a := range applicants {
-		for _, h := range a.Held {
-			pool, _ := s.cluster.Config.Pool(s.cluster.PoolOf(h.Addr))
-			plan.Addresses[h.Addr] = pool.EgressExcept
-			for _, key := range s.cluster.Holders[h.Addr] {
-				for _, port := range s.cluster.Services[key].Ports {
-					reserved = append(reserved, uint16(port))
-				}
-			}
+	plan.Holders, plan.Open = s.updatePorts(slices.Sorted(maps.Keys(s.cluster.Nodes)), now)
+	obstacles := map[netip.Addr]string{}
+	plan.obstacle = func(addr netip.Addr) string {
+		if _, known := obstacles[addr]; !known {
+			obstacles[addr] = cmp.Or(addresses.refused[addr], s.ports.lack(plan.Egress, addr), s.unreturned(addr, links, now))
 		}
-	}
-	slices.Sort(reserved)
-	reserved = slices.Compact(reserved)
-	plan.Holders, plan.Open = s.updatePorts(slices.Sorted(maps.Keys(s.cluster.Nodes)), reserved, now)
-	if ranges := steering.UsableRanges(reserved); ranges < len(s.cluster.Nodes) {
-		plan.unreturned = func(netip.Addr) string {
-			return fmt.Sprintf("the cluster has %d nodes, and source ports for %d", len(s.cluster.Nodes), ranges)
-		}
-	} else if plan.Open.Len() == 0 {
-		plan.unreturned = func(netip.Addr) string {
-			return "pods of other nodes still have connections from all source ports of this node"
-		}
+		return obstacles[addr]
 	}
 	var reports []Egress
-	for _, a := range applicants {
-		report := Egress{Service: a.key, Required: a.required, Pods: map[netip.Addr]steering.Exit{}}
-		for _, pod := range slices.SortedFunc(maps.Keys(a.Pods), netip.Addr.Compare) {
-			if a.Pods[pod] != s.cluster.Self {
-				continue
-			}
-			if problem := plan.add(a, pod); problem != "" {
-				report.Problem = problem
-			} else {
-				report.Pods[pod] = plan.Pods[pod]
-				plan.keepPorts(a, pod)
-			}
-		}
-		if len(report.Pods) > 0 || report.Problem != "" {
+	for _, a := range s.applicants() {
+		if report := plan.addAll(a, s.cluster.Self); len(report.Pods) > 0 || report.Problem != "" {
 			reports = append(reports, report)
 		}
 	}
-	return plan.Egress, reports
+	return plan.Egress, service.InTurns(reports, func(e Egress) string { return e.Service.Namespace })
 }
 
 // egressPlan collects the pods of this node.
 type egressPlan struct {
 	steering.Egress
-	users      map[netip.Addr]types.NamespacedName // the Service whose address a pod uses
-	unreturned func(netip.Addr) string             // see Planner.unreturned
-	alone      func(netip.Addr) bool               // whether packets for an address reach no other node
+	index    *cluster.EgressIndex
+	users    map[netip.Addr]types.NamespacedName // the Service whose address a pod uses
+	obstacle func(netip.Addr) string             // why pods of this node cannot use an address; "" if they can
+	alone    func(netip.Addr) bool               // whether packets for an address reach no other node
+}
+
+// addAll adds the pods that a Service has on a node.
+func (p *egressPlan) addAll(a applicant, node string) Egress {
+	report := Egress{Service: a.key, Required: a.required, Pods: map[netip.Addr]steering.Exit{}}
+	for _, pod := range slices.SortedFunc(maps.Keys(a.Pods), netip.Addr.Compare) {
+		if a.Pods[pod] != node {
+			continue
+		}
+		if problem := p.add(a, pod); problem != "" {
+			report.Problem = problem
+		} else {
+			report.Pods[pod] = p.Pods[pod]
+			p.keepPorts(a, pod)
+		}
+	}
+	return report
 }
 
 // add lets a pod use an address of a Service, or returns why it cannot.
@@ -112,12 +101,15 @@ func (p *egressPlan) add(a applicant, pod netip.Addr) (problem string) {
 	if slices.Contains(p.Hosts, pod) {
 		return "pods with hostNetwork use the address of their node"
 	}
+	if p.index.NamespaceOf(pod) != a.key.Namespace {
+		return fmt.Sprintf("%s is a pod of another namespace: remove it from the EndpointSlices of this Service", pod)
+	}
 	if other, taken := p.users[pod]; taken {
 		return fmt.Sprintf("they use the addresses of Service %s, which selects them too", other)
 	}
 	exit, problem := a.exit(pod)
 	if problem == "" {
-		problem = p.unreturned(exit.Address)
+		problem = p.obstacle(exit.Address)
 	}
 	if problem != "" && !a.required {
 		return problem
@@ -144,15 +136,16 @@ func (p *egressPlan) keepPorts(a applicant, pod netip.Addr) {
 	}
 }
 
-// applicants returns the Services whose pods are to use their addresses. Those that ask for it come first, then those whose pool does.
+// applicants returns the Services whose pods on this node are to use their addresses. Those that ask for it come first, then those whose pool does.
 func (s *Planner) applicants() (out []applicant) {
-	byPool := slices.ContainsFunc(s.cluster.Config.Pools, func(p config.Pool) bool { return p.Egress != v1beta1.EgressNone })
-	for key, svc := range s.cluster.Services {
-		if svc.Egress == "" && !byPool {
-			continue // as nearly always: there may be 10,000
-		}
-		onlyTried := len(svc.Held)+len(svc.Pods) == 0 // it has addresses of nodes
-		if policy := s.EgressPolicy(svc); policy != v1beta1.EgressNone && !onlyTried {
+	seen := map[types.NamespacedName]bool{}
+	for _, keys := range s.cluster.WithEgress.Pods {
+		for _, key := range keys {
+			if seen[key] {
+				continue
+			}
+			seen[key] = true
+			svc, policy := s.cluster.Services[key], s.cluster.WithEgress.Policies[key]
 			out = append(out, applicant{Service: svc, key: key, asks: svc.Egress != "", required: policy == v1beta1.EgressRequired})
 		}
 	}
@@ -167,13 +160,7 @@ func (s *Planner) applicants() (out []applicant) {
 
 // EgressPolicy returns the policy of a Service, or else that of its first pool that has one.
 func (s *Planner) EgressPolicy(svc cluster.Service) v1beta1.EgressPolicy {
-	policy := svc.Egress
-	for _, h := range svc.Held {
-		if pool, _ := s.cluster.Config.Pool(s.cluster.PoolOf(h.Addr)); pool.Egress != v1beta1.EgressNone {
-			policy = cmp.Or(policy, pool.Egress)
-		}
-	}
-	return cmp.Or(policy, v1beta1.EgressNone)
+	return s.cluster.EgressPolicy(svc)
 }
 
 // exit returns the address of the Service that a pod uses: the first one of the pod's family.

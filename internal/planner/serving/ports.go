@@ -3,6 +3,7 @@ package serving
 import (
 	"fmt"
 	"hash/fnv"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -13,10 +14,15 @@ import (
 // sourcePorts are the source ports from which pods of this node connect to the outside. All nodes divide the ports alike, but a range changes hands only
 // when pods of its former node have no connections in it. Otherwise, two nodes could use the same port to the same server, which ends the older
 // connection (RFC 5961, section 4.2).
+//
+// The division does not depend on Services. Pods only avoid the ranges with a port at their own address.
 type sourcePorts struct {
+	addresses egressAddresses
+
 	nodes    []string
-	reserved []uint16
-	among    uint32 // identifies the nodes and the reserved ports
+	reserved []uint16 // ports whose ranges no node has, see besideEarlier
+	earlier  bool     // the last result of besideEarlier
+	among    uint32   // identifies the nodes and the reserved ports
 
 	holders []int                         // of each range, as all nodes divide them
 	former  map[string]network.PortRanges // of each other node, if this one did not exist
@@ -56,6 +62,9 @@ func (p *sourcePorts) divide(nodes []string, self string, reserved []uint16) {
 func (s *Planner) SetPortsElsewhere(ranges network.PortRanges) (changed bool) {
 	before := s.ports
 	p := &s.ports
+	if p.known { // pods open connections in no other ranges. A UDP server sends from the port of its Service, which must not take a range
+		ranges = ranges.And(p.open.Or(p.kept))
+	}
 	p.known, p.open, p.kept = true, p.open.Or(ranges.And(p.mine)), ranges.Without(p.mine)
 	return !before.known || p.open != before.open || p.kept != before.kept
 }
@@ -63,14 +72,47 @@ func (s *Planner) SetPortsElsewhere(ranges network.PortRanges) (changed bool) {
 // SourcePorts returns what other nodes have to know about the ports of this one.
 func (s *Planner) SourcePorts() network.SourcePorts {
 	if !s.ports.known {
-		return network.SourcePorts{Among: network.Unknown}
+		return network.SourcePorts{Among: network.Unknown, ByAddress: true}
 	}
-	return network.SourcePorts{Among: s.ports.among, Kept: s.ports.kept}
+	return network.SourcePorts{Among: s.ports.among, Kept: s.ports.kept, ByAddress: true}
+}
+
+// besideEarlier reports whether a node has an earlier build. That passes on no answer to a range with a port of any Service with egress. All nodes
+// then divide the ports as it does. A speaker that is away says nothing about its ports, while the rules of its node go on.
+func (s *Planner) besideEarlier() bool {
+	for name, m := range s.cluster.Members {
+		isEarlier := m.Health.Ports.Among != 0 && !m.Health.Ports.ByAddress
+		if name != s.cluster.Self && (isEarlier || m.Away && s.ports.earlier) {
+			return true
+		}
+	}
+	return false
+}
+
+// lack returns why pods of this node have no source ports for an address, or "".
+func (p *sourcePorts) lack(e steering.Egress, addr netip.Addr) string {
+	ranges := steering.UsableRanges(p.reserved)
+	switch {
+	case ranges < len(p.nodes) && len(p.nodes) <= steering.UsableRanges(nil):
+		return "the ports of Services with egress leave too few source ports for nodes with an earlier build: upgrade all speakers"
+	case ranges < len(p.nodes):
+		return fmt.Sprintf("the cluster has %d nodes, and source ports for %d", len(p.nodes), ranges)
+	case e.Open.Len() == 0:
+		return "pods of other nodes still have connections from all source ports of this node"
+	case e.OpenAt(addr).Len() == 0:
+		const format = "the %d ports of Services at %s leave this node no source ports: use fewer or adjacent ports, or move them to another address"
+		return fmt.Sprintf(format, len(e.Ports[addr]), addr)
+	}
+	return ""
 }
 
 // updatePorts returns who has connections from each range, and in which ones this node's pods open new ones.
-func (s *Planner) updatePorts(nodes []string, reserved []uint16, now time.Time) (holders []int, open network.PortRanges) {
+func (s *Planner) updatePorts(nodes []string, now time.Time) (holders []int, open network.PortRanges) {
 	p := &s.ports
+	var reserved []uint16
+	if p.earlier = s.besideEarlier(); p.earlier {
+		reserved = p.addresses.allPorts
+	}
 	p.divide(nodes, s.cluster.Self, reserved)
 	holders = slices.Clone(p.holders)
 	keep := func(node string, kept network.PortRanges) {

@@ -39,10 +39,10 @@ func TestRangeOfPortsChangesHandsWhenItIsFree(t *testing.T) {
 			return out
 		}
 		start := func(name string) *portUser {
-			u := &portUser{speaker: newSpeaker(name), told: network.SourcePorts{Among: network.Unknown}}
+			u := &portUser{speaker: newSpeaker(name), told: network.SourcePorts{Among: network.Unknown, ByAddress: true}}
 			distribute(t, u.speaker, v1beta1.DistributionEntryNode)
 			svc := anywhere(vip)
-			svc.Egress, svc.Ports = v1beta1.EgressPreferred, []int32{443}
+			svc.Egress, svc.Ports = v1beta1.EgressPreferred, []int32{443, 8080}
 			u.SetService(shop, svc)
 			return u
 		}
@@ -139,7 +139,7 @@ func TestRangeOfPortsChangesHandsWhenItIsFree(t *testing.T) {
 			count += u.ports.open.Len()
 			u.used = u.open
 		}
-		if want := steering.UsableRanges([]uint16{443}); count != want {
+		if want := steering.UsableRanges(nil); count != want {
 			t.Errorf("seed %d: in the end, %d nodes have %d ranges, want %d", seed, len(nodes), count, want)
 		}
 		last := start("n9")

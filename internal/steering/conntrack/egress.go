@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -33,7 +32,7 @@ func TranslateAgain(before, now steering.Table) error {
 		if e.protocol == unix.IPPROTO_TCP || !leaves && !did || e.server.Addr() != e.to.Addr() { // the latter is a connection to a Service of the cluster
 			return
 		}
-		right := leaves && source == exit.Address && (e.source.Port() == 0 || now.Holds(e.source.Port()))
+		right := leaves && source == exit.Address && (e.source.Port() == 0 || now.Holds(e.source.Port()) && !now.Egress.IsServicePort(e.source))
 		if port, keeps := now.Egress.Servers[e.from]; keeps && e.protocol == unix.IPPROTO_UDP {
 			right = e.source == netip.AddrPortFrom(exit.Address, port)
 		}
@@ -48,14 +47,22 @@ func TranslateAgain(before, now steering.Table) error {
 // changesSources reports whether packets of this node's pods can have another source than before. To find out which ones do, the kernel's whole table is
 // read. What changes for other nodes must not cause that, because in a large cluster there is always something.
 func changesSources(before, now steering.Egress) bool {
-	return len(before.Pods)+len(now.Pods) > 0 &&
-		(!maps.Equal(before.Pods, now.Pods) || !maps.Equal(before.Servers, now.Servers) || !reflect.DeepEqual(before.Addresses, now.Addresses))
+	if !maps.Equal(before.Pods, now.Pods) || !maps.Equal(before.Servers, now.Servers) {
+		return true
+	}
+	for _, exit := range now.Pods {
+		if at := exit.Address; !slices.Equal(before.Addresses[at], now.Addresses[at]) || !slices.Equal(before.Ports[at], now.Ports[at]) {
+			return true
+		}
+	}
+	return false
 }
 
 // PortUse returns how connections of this node's pods use its source ports. It reads the kernel's whole table, which takes time if that is large.
 func PortUse(t steering.Table) (out steering.PortUse, err error) {
 	first, last := steering.PortsIn(0)
-	out.Ports, out.Elsewhere = t.Egress.Open.Len()*int(last-first+1), &network.PortRanges{}
+	perRange := int(last - first + 1)
+	out.Ports, out.Elsewhere = t.Egress.Open.Len()*perRange, &network.PortRanges{}
 	type use struct {
 		from     netip.Addr
 		to       netip.AddrPort
@@ -64,17 +71,21 @@ func PortUse(t steering.Table) (out steering.PortUse, err error) {
 	used := map[use]int{}
 	err = entries(false, func(e entry, _ []byte) {
 		_, external := t.Egress.Addresses[e.source.Addr()]
-		if external && e.from.Addr() != e.source.Addr() && e.source.Port() != 0 {
+		if external && e.from.Addr() != e.source.Addr() && e.source.Port() != 0 && !t.Egress.IsServicePort(e.source) {
 			used[use{e.source.Addr(), e.to, e.protocol}]++
 			if r := steering.RangeOf(e.source.Port()); !t.Egress.Open.Has(r) {
 				out.Elsewhere.Add(r)
 			}
 		}
 	})
+	var busiest netip.Addr
 	for u, n := range used {
 		if n > out.Used {
-			out.Used, out.Destination = n, u.to.String()
+			out.Used, out.Destination, busiest = n, u.to.String(), u.from
 		}
+	}
+	if open := t.Egress.OpenAt(busiest).Len(); open > 0 {
+		out.Ports = open * perRange
 	}
 	return out, err
 }

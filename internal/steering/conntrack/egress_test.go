@@ -24,6 +24,10 @@ func TestTableOfTheKernelIsOnlyReadForChangesOfThisNode(t *testing.T) {
 	}{
 		{"another node has released source ports", func(e *steering.Egress) { e.Holders = []int{0, 0}; e.Open.Add(1) }, false},
 		{"a node has joined", func(e *steering.Egress) { e.Hosts = []netip.Addr{netip.MustParseAddr("192.0.2.14")} }, false},
+		{"a Service without pods here has got egress", func(e *steering.Egress) {
+			e.Addresses[vip.Next()], e.Ports = nil, map[netip.Addr][]uint16{vip.Next(): {5060}}
+		}, false},
+		{"the pod's Service has got a port", func(e *steering.Egress) { e.Ports = map[netip.Addr][]uint16{vip: {5060}} }, true},
 		{"a pod is gone", func(e *steering.Egress) { e.Pods = nil }, true},
 		{"a pod keeps a port", func(e *steering.Egress) { e.Servers[netip.AddrPortFrom(pod, 5060)] = 5060 }, true},
 		{"a destination is excepted", func(e *steering.Egress) {

@@ -1,6 +1,7 @@
 package nft
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -19,6 +20,7 @@ import (
 	"golang.org/x/net/ipv4"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // each calls f for all connections, several at a time, and returns how many fail.
@@ -78,6 +80,59 @@ func TestPortInUseByAnotherNodeBreaksNoConnection(t *testing.T) {
 	if broken > 0 {
 		t.Errorf("a node has joined, and %d of %d connections of other nodes are broken", broken, len(old))
 	}
+}
+
+// The Service has a port in each range but the last one of each node. The other address has none.
+func TestPortsOfAServiceAreNoSourcePortsAtItsAddress(t *testing.T) {
+	c := newCluster(t)
+	c.addPods()
+	c.seen(lab.Client, 9000)
+	c.owned("n1")
+	holders, last := steering.HoldersOf(c.nodes, nil), map[int]int{}
+	for r, node := range holders {
+		last[node] = r
+	}
+	var ports []uint16
+	var ofN2 uint16
+	for r, node := range holders {
+		if first, _ := steering.PortsIn(r); node != steering.Nobody && r != last[node] {
+			ports = append(ports, first)
+			if c.nodes[node] == "n2" {
+				ofN2 = first
+			}
+		}
+	}
+	c.leaving(func(_ string, e *steering.Egress) { e.Ports = map[netip.Addr][]uint16{vips[0]: ports} })
+	c.steers()
+
+	client := c.hosts.Host(lab.Client)
+	for i, to := range []netip.Addr{client.IPv4, client.IPv6} {
+		ranges := map[int]bool{}
+		for range 20 {
+			conn, err := c.open("tcp", "n2", podsOf("n2")[i], netip.AddrPortFrom(to, 9000))
+			if err != nil {
+				t.Fatal(err)
+			}
+			source, err := conn.source()
+			if err != nil || source.Addr() != vips[i] {
+				t.Fatalf("the server sees %v: %v", source, err)
+			}
+			ranges[steering.RangeOf(source.Port())] = true
+		}
+		if hasPorts := i == 0; hasPorts != (len(ranges) == 1) || hasPorts && !ranges[last[1]] {
+			t.Errorf("connections from %v use the ranges %v", vips[i], ranges)
+		}
+	}
+
+	c.nft("n1", fmt.Sprintf(`table ip further { chain ports { type nat hook prerouting priority -101
+		ip daddr %v tcp dport %d redirect to 8080; }; }`, vips[0], ofN2))
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	conn, err := c.hosts.Dialer(lab.Client)(ctx, "tcp", netip.AddrPortFrom(vips[0], ofN2).String())
+	if err != nil {
+		t.Fatalf("a client does not reach the entry node at a port in a range of n2: %v", err)
+	}
+	conn.Close()
 }
 
 // A server answers with datagrams that are larger than the MTU, as with DNSSEC, RADIUS and SIP.

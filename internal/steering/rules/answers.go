@@ -41,15 +41,38 @@ func (s steer) byPort(l steering.Link, v version) []Rule {
 		NewRule(v.laterFragment(), likeFirst, deliver).Because("follows the first fragment"),
 		NewRule(v.laterFragment(), Return),
 	}
+	rules = append(rules, s.skipServicePorts(v)...)
 	byRange := func(name string, key, port *Field) Assign {
 		set := Set{Name: identifier(name, l.Interface), Key: Concat{key}, Ranges: true, Data: Priority}
 		ranges := s.set(set, func() []Element { return s.ranges(l) })
 		return Assign{Field: Priority, To: Mapped{Key: port, Map: ranges}}
 	}
-	for _, port := range []*Field{TCPDestinationPort, UDPDestinationPort, SCTPDestinationPort} {
+	for _, port := range destinationPorts {
 		rules = append(rules, NewRule(byRange("ports", TCPDestinationPort, port), deliver))
 	}
 	return append(rules, NewRule(echoReply, byRange("pings", ICMPID, echoID), deliver))
+}
+
+var destinationPorts = []*Field{TCPDestinationPort, UDPDestinationPort, SCTPDestinationPort}
+
+// skipServicePorts returns the rules that return the packets of clients, although their port is in the range of a node.
+func (s steer) skipServicePorts(v version) (rules []Rule) {
+	addresses := v.sorted(maps.Keys(s.Egress.Ports))
+	if len(addresses) == 0 {
+		return nil
+	}
+	ports := s.set(Set{Name: "service-ports" + v.name, Key: Concat{v.destination, TCPDestinationPort}}, func() (out []Element) {
+		for _, addr := range addresses {
+			for _, port := range s.Egress.Ports[addr] {
+				out = append(out, Element{Key: Pair(Address(addr), Uint16(port))})
+			}
+		}
+		return out
+	})
+	for _, port := range destinationPorts {
+		rules = append(rules, NewRule(In(Concat{v.destination, port}, ports), Return).Because("from a client"))
+	}
+	return rules
 }
 
 // ranges returns the priority for each range of source ports. A node that is not on this link gets its answers through another.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"heraldlb.io/herald/internal/network"
 	. "heraldlb.io/herald/internal/ruleset"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -149,7 +150,8 @@ func (e egress) exit(addr netip.Addr) []Rule {
 		keep := SourceNAT{Address: Address(addr), Port: Mapped{Key: key, Map: ports}}
 		rules = append(rules, NewRule(Is(Transport, UDP), keep).Because("from the port of the Service"))
 	}
-	ranges := e.Egress.Open.Len()
+	open := e.Egress.OpenAt(addr)
+	ranges := open.Len()
 	if ranges == 0 {
 		return rules
 	}
@@ -157,8 +159,18 @@ func (e egress) exit(addr netip.Addr) []Rule {
 	if e.kernel.NoRandom {
 		pick = Hash{Of: Concat{e.source, SourcePort}, Modulus: ranges, Seed: hashSeed}
 	}
-	ports := e.set(Set{Name: "source-ports", Key: Concat{Numbers}, Data: Verdicts}, e.sourcePorts)
+	ports := e.set(Set{Name: e.nameOfRanges(open), Key: Concat{Numbers}, Data: Verdicts}, func() []Element { return e.sourcePorts(open) })
 	return append(rules, NewRule(VerdictMap{Key: pick, Map: ports}).Because("from one of this node's ranges"))
+}
+
+// nameOfRanges returns the name of the map for some of this node's ranges. Addresses that avoid the same ranges share it.
+func (e egress) nameOfRanges(open network.PortRanges) string {
+	name := []string{"source-ports"}
+	for r := range e.Egress.Open.Without(open).All() {
+		first, _ := steering.PortsIn(r)
+		name = append(name, fmt.Sprint("not-", first))
+	}
+	return identifier(name...)
 }
 
 // servers returns the ports that pods keep.
@@ -171,9 +183,9 @@ func (e egress) servers() (out []Element) {
 	return out
 }
 
-// sourcePorts returns an element for each range of source ports that belongs to this node. Each leads to a chain, because nft
+// sourcePorts returns an element for each of some ranges of source ports. Each leads to a chain, because nft
 // 1.0.6 cannot list a map from numbers to ranges. Adjacent ranges share a chain.
-func (e egress) sourcePorts() (out []Element) {
+func (e egress) sourcePorts(ranges network.PortRanges) (out []Element) {
 	exits := e.set(Set{Name: "exits", Key: Concat{e.source}, Data: e.source}, func() (out []Element) {
 		for _, pod := range e.translated {
 			out = append(out, Element{Key: Address(pod), Data: Address(e.Egress.Pods[pod].Address)})
@@ -181,7 +193,7 @@ func (e egress) sourcePorts() (out []Element) {
 		return out
 	})
 	hasPorts := OneOf{Field: Transport, Values: []Value{e.icmp, TCP, UDP, SCTP}}
-	open := slices.Collect(e.Egress.Open.All())
+	open := slices.Collect(ranges.All())
 	for len(open) > 0 {
 		adjacent := 1
 		for adjacent < len(open) && open[adjacent] == open[0]+adjacent {
@@ -190,7 +202,7 @@ func (e egress) sourcePorts() (out []Element) {
 		first, _ := steering.PortsIn(open[0])
 		_, last := steering.PortsIn(open[adjacent-1])
 		translate := SourceNAT{Address: Mapped{Key: e.source, Map: exits}, Port: Uint16(first), LastPort: Uint16(last)}
-		chain := e.chain(fmt.Sprint("from-", first), func() []Rule { return []Rule{NewRule(hasPorts, translate)} })
+		chain := e.chain(fmt.Sprint("from-", first, "-", last), func() []Rule { return []Rule{NewRule(hasPorts, translate)} })
 		for range adjacent {
 			out = append(out, Element{Key: numbers[len(out)], Data: Goto(chain)})
 		}

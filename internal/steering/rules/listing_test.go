@@ -79,6 +79,7 @@ func withEgress() steering.Table {
 		Pods:      map[netip.Addr]steering.Exit{pod4: {Address: vip4, Required: true}, pod6: {Address: vip6, Required: true}},
 		Servers:   map[netip.AddrPort]uint16{netip.AddrPortFrom(pod4, 15060): 5060, netip.AddrPortFrom(pod6, 15060): 5060},
 		Addresses: map[netip.Addr][]netip.Prefix{vip4: {netip.MustParsePrefix("10.0.0.0/9")}, vip6: nil},
+		Ports:     map[netip.Addr][]uint16{vip4: {1100, 5060}, vip6: {5060}},
 		Hosts:     []netip.Addr{netip.MustParseAddr("192.0.2.11"), netip.MustParseAddr("2001:db8:1::11")},
 		Holders:   append(slices.Repeat([]int{steering.Nobody}, 16), 0, 0, 1, 0, 2),
 	}

@@ -1,0 +1,105 @@
+package cluster
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"heraldlb.io/herald/api/v1beta1"
+)
+
+// EgressIndex has the Services whose pods are to use their addresses for connections out of the cluster. With it, nobody has to
+// read the other Services for egress.
+type EgressIndex struct {
+	// Policies has these Services.
+	Policies map[types.NamespacedName]v1beta1.EgressPolicy
+	// Pods has their pods on this node, each with the Services that list it. The Service that has done so the longest is first.
+	Pods map[netip.Addr][]types.NamespacedName
+	// Revision changes with the Policies, with the addresses of these Services, and with the ports and pools of these addresses.
+	Revision int
+}
+
+func newEgressIndex() EgressIndex {
+	return EgressIndex{Policies: map[types.NamespacedName]v1beta1.EgressPolicy{}, Pods: map[netip.Addr][]types.NamespacedName{}}
+}
+
+// EgressPolicy returns the policy of a Service, or else that of its first pool that has one.
+func (s *State) EgressPolicy(svc Service) v1beta1.EgressPolicy {
+	policy := svc.Egress
+	for _, h := range svc.Held {
+		if pool, _ := s.Config.Pool(s.PoolOf(h.Addr)); pool.Egress != v1beta1.EgressNone {
+			policy = cmp.Or(policy, pool.Egress)
+		}
+	}
+	return cmp.Or(policy, v1beta1.EgressNone)
+}
+
+// indexEgress updates the index after a Service has changed. Its ports also concern the Services that share its addresses.
+func (s *State) indexEgress(key types.NamespacedName, old, now Service) {
+	did := s.WithEgress.Policies[key] != ""
+	for pod := range old.Pods {
+		if _, stays := now.Pods[pod]; !stays {
+			s.WithEgress.removePod(pod, key)
+		}
+	}
+	concernsEgress := s.setEgressPolicy(key) || did
+	if old.UID == now.UID && slices.Equal(old.Held, now.Held) && slices.Equal(old.Ports, now.Ports) {
+		return
+	}
+	for _, h := range slices.Concat(old.Held, now.Held) {
+		for _, other := range s.Holders[h.Addr] {
+			concernsEgress = s.setEgressPolicy(other) || concernsEgress
+		}
+	}
+	if concernsEgress {
+		s.WithEgress.Revision++
+	}
+}
+
+// indexAllEgress updates the index after the configuration has changed.
+func (s *State) indexAllEgress() {
+	for key := range s.Services {
+		s.setEgressPolicy(key)
+	}
+	s.WithEgress.Revision++
+}
+
+// setEgressPolicy updates the policy and the pods of a Service in the index, and reports whether it is there.
+func (s *State) setEgressPolicy(key types.NamespacedName) (uses bool) {
+	svc, index := s.Services[key], &s.WithEgress
+	policy := s.EgressPolicy(svc)
+	onlyTried := len(svc.Held)+len(svc.Pods) == 0 // it has addresses of nodes
+	if policy == v1beta1.EgressNone || onlyTried {
+		policy = ""
+	}
+	if policy != index.Policies[key] {
+		index.Revision++
+	}
+	if policy == "" {
+		delete(index.Policies, key)
+		for pod := range svc.Pods {
+			index.removePod(pod, key)
+		}
+		return false
+	}
+	index.Policies[key] = policy
+	for pod := range svc.Pods {
+		if !slices.Contains(index.Pods[pod], key) {
+			index.Pods[pod] = append(index.Pods[pod], key)
+		}
+	}
+	return true
+}
+
+func (x *EgressIndex) removePod(pod netip.Addr, key types.NamespacedName) {
+	x.Pods[pod] = slices.DeleteFunc(x.Pods[pod], func(k types.NamespacedName) bool { return k == key })
+	if len(x.Pods[pod]) == 0 {
+		delete(x.Pods, pod)
+	}
+}
+
+// NamespaceOf returns the namespace of a pod in the index. A Service selects only pods of its own namespace. If another namespace
+// lists the pod too, somebody has forged an EndpointSlice. Kubernetes corrects such slices, so the oldest entry is the true one.
+func (x *EgressIndex) NamespaceOf(pod netip.Addr) string { return x.Pods[pod][0].Namespace }
