@@ -58,7 +58,7 @@ func (s *steeringPart) rewritten() (none steering.Fault) {
 	switch {
 	case s.state.RewrittenAt != "":
 		return steering.Rewritten(s.state.RewrittenAt)
-	case s.status().Preflight.SawRewrite():
+	case s.status().Verdict.SawChanges || s.status().Preflight.SawRewrite():
 		return steering.Rewritten(s.node)
 	}
 	return none

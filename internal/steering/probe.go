@@ -84,8 +84,17 @@ type Outcome struct {
 	Returned []Subnet
 	// Lost are the neighbors on the first subnet on which none has, or nil.
 	Lost *Neighbors
-	// SawRewrite is as in a Verdict.
-	SawRewrite bool
+	Evidence
+}
+
+// Evidence is what a node has lately seen of a network that changes packets between nodes. Nothing authenticates it. Steering works
+// for all other clients.
+type Evidence struct {
+	// SawChanges means that this has happened to several connections. The node reports it.
+	SawChanges bool `json:"sawChanges,omitempty"`
+	// SawRewrite means that it has happened to several clients. All nodes then avoid passing packets on, which one sender must
+	// not be able to cause.
+	SawRewrite bool `json:"sawRewrite,omitempty"`
 }
 
 // Verdict is what the rounds of probes have shown.
@@ -96,8 +105,7 @@ type Verdict struct {
 	Fault Fault `json:"fault,omitzero"`
 	// Echoes means that the node sends the probes of other nodes back.
 	Echoes bool `json:"echoes,omitempty"`
-	// SawRewrite means that the network has lately changed the packets of several connections. Steering works for all others.
-	SawRewrite bool `json:"sawRewrite,omitempty"`
+	Evidence
 }
 
 // Patience is how long probes must be lost before the network is blamed. A neighbor needs up to 5 s to restore rules that the reload
@@ -124,13 +132,13 @@ func (j *Judge) Add(o Outcome, now time.Time) {
 	}
 	if o.Lost == nil {
 		j.failing = time.Time{}
-		j.Verdict = Verdict{Works: !o.Fault.Exists(), Fault: o.Fault, Echoes: !o.Fault.Exists(), SawRewrite: o.SawRewrite}
+		j.Verdict = Verdict{Works: !o.Fault.Exists(), Fault: o.Fault, Echoes: !o.Fault.Exists(), Evidence: o.Evidence}
 		return
 	}
 	if j.failing.IsZero() {
 		j.failing = now
 	}
-	j.Verdict = Verdict{Works: j.Works && j.proven[o.Lost.Subnet], Echoes: true, SawRewrite: o.SawRewrite}
+	j.Verdict = Verdict{Works: j.Works && j.proven[o.Lost.Subnet], Echoes: true, Evidence: o.Evidence}
 	if now.Sub(j.failing) >= Patience {
 		j.Works, j.Fault = false, o.Lost.fault()
 	}

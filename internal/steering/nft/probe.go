@@ -23,7 +23,7 @@ const probeTimeout = 300 * time.Millisecond
 // Probe sends a round of probes through the tables that Apply has written for a Table. It takes a second if they are lost. Unlike
 // the other methods, it can run at the same time as these.
 func (d *Driver) Probe(t steering.Table) (o steering.Outcome, err error) {
-	if o.SawRewrite, err = d.sawRewrite(t); err != nil {
+	if o.Evidence, err = d.evidence(t); err != nil {
 		return o, err
 	}
 	var probers []prober
@@ -52,25 +52,35 @@ func (d *Driver) Probe(t steering.Table) (o steering.Outcome, err error) {
 	return o, nil
 }
 
-// severalConnections is how many must have come back changed until the network is blamed.
-const severalConnections = 3
+// several is how many connections must have come back changed until the network is blamed, and how many clients until that concerns
+// all nodes.
+const several = 3
 
-// sawRewrite reports whether the rules remember several connections of clients whose packets the network has changed.
-func (d *Driver) sawRewrite(t steering.Table) (bool, error) {
-	connections := 0
+// evidence returns what the rules remember of packets that the network has changed.
+func (d *Driver) evidence(t steering.Table) (e steering.Evidence, err error) {
+	connections, err := d.countClients(t, rules.Changed)
+	if err != nil {
+		return e, err
+	}
+	clients, err := d.countClients(t, rules.ChangedClients)
+	return steering.Evidence{SawChanges: connections >= several, SawRewrite: clients >= several}, err
+}
+
+// countClients returns how many keys of a set begin with another address than that of a node.
+func (d *Driver) countClients(t steering.Table, set string) (n int, err error) {
 	for _, addr := range t.ProbeAddresses() {
-		keys, err := netfilter.Keys(prober{d.name(), addr}.ipTable(), rules.Changed)
+		keys, err := netfilter.Keys(prober{d.name(), addr}.ipTable(), set)
 		if err != nil {
-			return false, err
+			return 0, err
 		}
 		for _, key := range keys {
 			client, _ := netip.AddrFromSlice([]byte(key[:addr.BitLen()/8]))
 			if !slices.Contains(t.NodeAddresses, client) {
-				connections++
+				n++
 			}
 		}
 	}
-	return connections >= severalConnections, nil
+	return n, nil
 }
 
 // prober sends probes to one address.

@@ -2,6 +2,7 @@ package nft
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"os/exec"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/rules"
 )
 
@@ -26,19 +28,19 @@ func TestRewrittenPacketsCostOnlyTheirClient(t *testing.T) {
 	c.owned("n1")
 	c.steers()
 	var changed, others []*conn
-	for range severalConnections {
+	for range several {
 		both := c.connect(len(vips))
 		changed, others = append(changed, both[0]), append(others, both[1])
 	}
 	c.rewritesPorts()
 	c.owned("n2")
 	c.expect("reset", "the address has moved", changed[:1])
-	if c.probe("n2").SawRewrite {
+	if c.probe("n2").Evidence != (steering.Evidence{}) {
 		t.Error("one connection is enough to blame the network")
 	}
 	c.expect("reset", "the address has moved", changed[1:])
-	if got := c.probe("n2"); !got.SawRewrite || got.Fault.Exists() {
-		t.Errorf("after several connections, the probes show %+v", got)
+	if got := c.probe("n2"); !got.SawChanges || got.SawRewrite || got.Fault.Exists() {
+		t.Errorf("after several connections of one client, the probes show %+v", got)
 	}
 
 	table := c.table("n2")
@@ -46,23 +48,51 @@ func TestRewrittenPacketsCostOnlyTheirClient(t *testing.T) {
 	c.in("n2", func() error { return c.drivers["n2"].Apply(table) })
 	c.alive("while the network is blamed", others)
 	c.in("n2", func() error {
-		saw, err := c.drivers["n2"].sawRewrite(table)
-		if saw {
+		saw, err := c.drivers["n2"].evidence(table)
+		if saw.SawChanges {
 			t.Error("packets with the address of a node count")
 		}
 		return err
 	})
 	c.in("n2", func() error {
 		evidence, err := exec.Command("nft", "list set ip herald "+rules.Changed).Output()
-		if strings.Count(string(evidence), "timeout 1h expires") < severalConnections {
+		if strings.Count(string(evidence), "timeout 1h expires") < several {
 			t.Errorf("the evidence does not expire: %s", evidence)
 		}
 		return err
 	})
 	c.nft("n2", "flush set ip herald "+rules.Changed)
-	if c.probe("n2").SawRewrite {
+	if c.probe("n2").SawChanges {
 		t.Error("the verdict outlasts its evidence")
 	}
+}
+
+func TestOnlySeveralClientsMakeAllNodesBlameTheNetwork(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n1")
+	c.steers()
+	var conns []*conn // of a different client each
+	for i := range several {
+		client := fmt.Sprint("192.0.2.", 61+i)
+		c.in(lab.Client, func() error { return exec.Command("ip", "address", "add", client+"/32", "dev", "eth0").Run() })
+		c.nft(lab.Client, fmt.Sprintf("table ip client%d { chain out { type nat hook postrouting priority %d; snat to %s; }; }", i, 100-i, client))
+		conns = append(conns, c.connect(1)...)
+	}
+	c.rewritesPorts()
+	c.owned("n2")
+	for i := range conns {
+		c.expect("reset", "the address has moved", conns[i:i+1])
+		if got := c.probe("n2").SawRewrite; got != (i+1 == several) {
+			t.Errorf("after the packets of %d clients, all nodes are to blame the network: %v", i+1, got)
+		}
+	}
+	c.in("n2", func() error {
+		evidence, err := exec.Command("nft", "list set ip herald "+rules.ChangedClients).Output()
+		if strings.Count(string(evidence), "timeout 1h expires") != several {
+			t.Errorf("the evidence does not expire: %s", evidence)
+		}
+		return err
+	})
 }
 
 func TestEntryNodeServesAClientWhosePacketsAreRewritten(t *testing.T) {

@@ -37,8 +37,9 @@ func (s search) preflight() []Rule {
 	return []Rule{s.question(), NewRule(Drop).Because("it is back at the node that has sent it")}
 }
 
-// Changed is the set of these connections, in the table of each IP version. Its keys begin with the client's address.
-const Changed = "changed"
+// Changed is the set of these connections, in the table of each IP version, and ChangedClients that of their clients. One client can
+// fill the former. The keys of both begin with the client's address.
+const Changed, ChangedClients = "changed", "changed-clients"
 
 const (
 	// recentTime is how long a packet can come back after another one has ended the search for its connection.
@@ -47,7 +48,7 @@ const (
 	rewrittenTime = time.Minute
 	// evidenceTime is how long a changed packet counts. Nothing authenticates it, and the network can be repaired.
 	evidenceTime = time.Hour
-	// maxChanged limits the set Changed, which the container reads every few seconds.
+	// maxChanged limits these two sets, which the container reads every few seconds.
 	maxChanged = 256
 )
 
@@ -58,7 +59,7 @@ func (s search) checkReturned() Rule {
 		if s.transport == udp {
 			return []Rule{skipClient, NewRule(Drop)}
 		}
-		return []Rule{NewRule(s.remember(Update, s.changed(), evidenceTime)), skipClient, NewRule(notFirst, Drop), s.backToEntry(Rule{})}
+		return append(s.keepEvidence(Rule{}), skipClient, NewRule(notFirst, Drop), s.backToEntry(Rule{}))
 	})
 	unexpected := s.chain(s.named("unexpected"), func() []Rule {
 		return []Rule{
@@ -75,9 +76,15 @@ func (s search) checkReturned() Rule {
 func (s search) skipRewritten() (rules []Rule) {
 	isRewritten := NewRule(In(s.source, s.rewritten()))
 	if s.transport == tcp {
-		rules = append(rules, isRewritten.Then(s.remember(Update, s.changed(), evidenceTime)), s.backToEntry(isRewritten.Then(s.fromPeer())))
+		rules = append(s.keepEvidence(isRewritten), s.backToEntry(isRewritten.Then(s.fromPeer())))
 	}
 	return append(rules, isRewritten.Then(Accept).Because("as without steering"))
+}
+
+// keepEvidence completes a rule once for each set of evidence, because a full set ends its rule.
+func (s search) keepEvidence(r Rule) []Rule {
+	client := Remember{Change: Update, Set: s.changedClients(), Key: s.source, Timeout: evidenceTime}
+	return []Rule{r.Then(s.remember(Update, s.changed(), evidenceTime)), r.Then(client)}
 }
 
 // backToEntry completes a rule for a packet that the network has changed on its way from the entry node.
@@ -133,8 +140,13 @@ func (s search) firstPackets() []Rule {
 	return []Rule{NewRule(AnyFlag{Field: TCPFlags, Flags: SYN}, Jump(syn))}
 }
 
+// changed adds both sets of evidence, and returns the name of that for connections.
 func (s search) changed() string {
+	s.changedClients()
 	return s.set(Set{Name: Changed, Key: s.flow, Size: maxChanged, Comment: "connections that the network has changed"}, nil)
+}
+func (s search) changedClients() string {
+	return s.set(Set{Name: ChangedClients, Key: Concat{s.source}, Size: maxChanged, Comment: "clients of changed connections"}, nil)
 }
 func (s search) recent() string {
 	return s.memory("recent", s.flow, "further connections whose packets can come back")
