@@ -81,7 +81,7 @@ func newQueue(mu *watchdog.Mutex, logger log.Logger, m queueMetrics) *queue {
 }
 
 // priorities are the queue's keys by priority: the second list is used when the first one is empty, and so on.
-type priorities [3][]queueKey
+type priorities [3]turns
 
 // priorityOf returns the priority of a key: first the configuration, which all decisions depend on, then Services, then the
 // status of other objects.
@@ -98,18 +98,49 @@ func priorityOf(s queueKey) int {
 
 func (l *priorities) Touch(queueKey) {}
 
-func (l *priorities) Push(s queueKey) { l[priorityOf(s)] = append(l[priorityOf(s)], s) }
+func (l *priorities) Push(s queueKey) { l[priorityOf(s)].push(s) }
 
-func (l *priorities) Len() int { return len(l[0]) + len(l[1]) + len(l[2]) }
+func (l *priorities) Len() int { return l[0].len + l[1].len + l[2].len }
 
 func (l *priorities) Pop() (first queueKey) {
-	for i, keys := range l {
-		if len(keys) > 0 {
-			first, l[i] = keys[0], keys[1:]
-			break
+	for i := range l {
+		if l[i].len > 0 {
+			return l[i].pop()
 		}
 	}
 	return first
+}
+
+// turns is a list of keys in which namespaces take turns, so that nobody waits behind thousands of Services of one tenant.
+type turns struct {
+	namespaces []string              // those with keys; the first one has its turn
+	keys       map[string][]queueKey // by namespace
+	len        int
+}
+
+func (t *turns) push(s queueKey) {
+	if t.keys == nil {
+		t.keys = map[string][]queueKey{}
+	}
+	namespace := s.key.Namespace
+	if len(t.keys[namespace]) == 0 {
+		t.namespaces = append(t.namespaces, namespace)
+	}
+	t.keys[namespace] = append(t.keys[namespace], s)
+	t.len++
+}
+
+func (t *turns) pop() queueKey {
+	namespace := t.namespaces[0]
+	keys := t.keys[namespace]
+	t.namespaces = t.namespaces[1:]
+	t.len--
+	if len(keys) == 1 {
+		delete(t.keys, namespace)
+	} else {
+		t.keys[namespace], t.namespaces = keys[1:], append(t.namespaces, namespace)
+	}
+	return keys[0]
 }
 
 // run calls reconcile for each key until the queue is shut down, and returns when all calls have returned.

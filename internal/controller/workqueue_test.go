@@ -209,3 +209,15 @@ func TestServicesAreWrittenBeforeConfigurationStatus(t *testing.T) {
 		t.Errorf("the order is %v, want %v", got, want)
 	}
 }
+
+func TestNamespacesTakeTurnsInTheWorkqueue(t *testing.T) {
+	var l priorities
+	for i := range 1000 {
+		l.Push(service1("tenant", i))
+	}
+	l.Push(service1("shop", 0))
+	want := []queueKey{service1("tenant", 0), service1("shop", 0), service1("tenant", 1), service1("tenant", 2)}
+	if got := []queueKey{l.Pop(), l.Pop(), l.Pop(), l.Pop()}; !slices.Equal(got, want) || l.Len() != 997 {
+		t.Errorf("the order is %v, want %v; %d are left", got, want, l.Len())
+	}
+}

@@ -37,6 +37,9 @@ const (
 	// eventQueue is the number of events that can wait. More are dropped and counted, because events must not use unlimited
 	// memory or delay the assignment of addresses.
 	eventQueue = 4096
+	// eventShare limits the waiting events of one namespace to this multiple of the room that is left. Alone, it can fill seven
+	// eighths of the queue.
+	eventShare = 7
 	// eventWriters is the number of parallel writes. It is low, because other writes are more important.
 	eventWriters = 2
 	// eventTimeout limits one attempt. There are up to eventTries attempts, with eventPause between them.
@@ -59,6 +62,9 @@ type Events struct {
 	queue      chan *eventsv1.Event
 	total      *prometheus.CounterVec
 	recorded   atomic.Int64 // makes names differ if the clock has not advanced
+
+	mu      sync.Mutex
+	waiting map[string]int // events in the queue, by namespace
 }
 
 // NewEvents returns a writer whose events have this controller as their source. Run writes them.
@@ -74,6 +80,7 @@ func NewEvents(c *Client, controller string, logger log.Logger, reg prometheus.R
 		instance:   controller + "-" + host,
 		logger:     logger,
 		queue:      make(chan *eventsv1.Event, eventQueue),
+		waiting:    map[string]int{},
 		total:      f.CounterVec("herald_events_total", "Events by result: written, failed, or dropped because the queue was full.", "result"),
 	}
 	f.GaugeFunc("herald_events_queue_depth", "Events waiting to be written.", func() float64 { return float64(len(e.queue)) })
@@ -104,10 +111,29 @@ func (e *Events) Record(ev Event) {
 		Note:                text.Cut(ev.Note, maxNote),
 		Type:                ev.Type,
 	}
-	select {
-	case e.queue <- out:
-	default:
+	if !e.admit(out) {
 		e.total.WithLabelValues("dropped").Inc()
+	}
+}
+
+// admit queues an event, unless its namespace has used up its share.
+func (e *Events) admit(ev *eventsv1.Event) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if room := cap(e.queue) - len(e.queue); e.waiting[ev.Namespace] >= eventShare*room {
+		return false
+	}
+	e.waiting[ev.Namespace]++
+	e.queue <- ev
+	return true
+}
+
+// release notes that an event has left the queue.
+func (e *Events) release(ev *eventsv1.Event) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.waiting[ev.Namespace]--; e.waiting[ev.Namespace] == 0 {
+		delete(e.waiting, ev.Namespace)
 	}
 }
 
@@ -131,6 +157,7 @@ func (e *Events) write(ctx context.Context) {
 	for {
 		select {
 		case ev := <-e.queue:
+			e.release(ev)
 			e.create(ctx, ev)
 		case <-ctx.Done():
 			e.flush(context.WithoutCancel(ctx))
@@ -145,6 +172,7 @@ func (e *Events) flush(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case ev := <-e.queue:
+			e.release(ev)
 			e.create(ctx, ev)
 		default:
 			return

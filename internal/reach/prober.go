@@ -17,6 +17,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/network"
+	"heraldlb.io/herald/internal/service"
 )
 
 // Key identifies what is tried: an address for a Service.
@@ -212,7 +213,8 @@ func (p *Prober) round(now time.Time) {
 }
 
 // mostUrgent returns at most perSecond of the subjects that are due. Those for which a user waits come first, and guarded
-// ones. Among these, doubts are resolved before other addresses begin, so that results arrive steadily.
+// ones. Among these, doubts are resolved before other addresses begin, so that results arrive steadily. Among the
+// others, namespaces take turns: addresses that fail are due again and again.
 func (p *Prober) mostUrgent(due []Key, of func(*subject) *history) []Key {
 	rank := func(s *subject) int {
 		if !s.awaited(of(s)) && !s.guarded {
@@ -224,6 +226,9 @@ func (p *Prober) mostUrgent(due []Key, of func(*subject) *history) []Key {
 		x, y := p.subjects[i], p.subjects[j]
 		return cmp.Or(cmp.Compare(rank(y), rank(x)), of(x).next.Compare(of(y).next), i.Addr.Compare(j.Addr))
 	})
+	if urgent := slices.IndexFunc(due, func(k Key) bool { return rank(p.subjects[k]) == 0 }); urgent >= 0 {
+		copy(due[urgent:], service.InTurns(due[urgent:], func(k Key) string { return k.Service.Namespace }))
+	}
 	return due[:min(len(due), perSecond)]
 }
 

@@ -139,6 +139,25 @@ func TestFaultsAndTheirEndAreKnownWithinSeconds(t *testing.T) {
 	})
 }
 
+func TestFailingAddressesOfOneNamespaceDelayNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, l, wish := newFake(500)
+		for key := range wish {
+			l.silent[key.Addr] = true
+		}
+		go p.Run(t.Context())
+		p.Set(wish, 2*time.Second)
+		time.Sleep(10 * time.Second)
+		shop := Key{types.NamespacedName{Namespace: "shop", Name: "web"}, netip.MustParseAddr("198.51.100.1")}
+		wish[shop] = Attempt{Interface: "eth0", Ports: PortsOf([]uint16{80}, 1)}
+		p.Set(wish, 2*time.Second)
+		time.Sleep(settling + 2*time.Second)
+		if got := p.Reports()[shop].Verdict; got != v1beta1.ResultReached {
+			t.Errorf("the verdict on a new address of another namespace is %q", got)
+		}
+	})
+}
+
 func TestManyAddressesAreTriedSlowly(t *testing.T) {
 	long.Computes(t)
 	synctest.Test(t, func(t *testing.T) {
