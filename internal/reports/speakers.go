@@ -167,6 +167,7 @@ func unreachable(all []*v1beta1.Speaker, unseen map[string]bool) map[string][]st
 
 // agreed returns the nodes that enough speakers report, with these speakers. Enough is more than half of a node's witnesses. counts returns
 // whether a speaker's report counts. Speakers of earlier versions report all nodes, so there are always enough.
+// A speaker counts once, however often it lists a node.
 func agreed(all []*v1beta1.Speaker, reported func(*v1beta1.Speaker) []string, counts func(*v1beta1.Speaker) bool) map[string][]string {
 	out := map[string][]string{}
 	for _, s := range all {
@@ -174,7 +175,9 @@ func agreed(all []*v1beta1.Speaker, reported func(*v1beta1.Speaker) []string, co
 			continue
 		}
 		for _, node := range reported(s) {
-			out[node] = append(out[node], s.Name)
+			if by := out[node]; !slices.Contains(by, s.Name) {
+				out[node] = append(by, s.Name)
+			}
 		}
 	}
 	enough := min(len(all)-1, election.Witnesses)/2 + 1

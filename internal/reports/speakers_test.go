@@ -201,3 +201,17 @@ func TestWhoseReportsAreCurrent(t *testing.T) {
 		}
 	}
 }
+
+func TestOneSpeakerCannotDeclareOthersGone(t *testing.T) {
+	for _, n := range []int{3, 4, 50} {
+		r := newRing(n)
+		status := &r[0].Status
+		for _, other := range r.names(1, 3) {
+			status.Gossip.Missing = append(status.Gossip.Missing, other, other, other)
+			status.Unreachable = append(status.Unreachable, v1beta1.UnreachableNode{Node: other}, v1beta1.UnreachableNode{Node: other})
+		}
+		if got := SpeakersOf(r, allReady); len(got.Unseen)+len(got.Unreachable) > 0 || len(got.present()) != n {
+			t.Errorf("of %d nodes, %v are unseen, and %v unreachable", n, got.Unseen, got.Unreachable)
+		}
+	}
+}
