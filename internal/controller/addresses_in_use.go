@@ -34,14 +34,24 @@ func (b *state) updateAPIServers(all []netip.Addr) {
 	b.setUser(ipam.User{ID: "API servers", Name: "the API servers, according to their certificate", OnRequest: true}, texts)
 }
 
-// updateSubnets adds subnets of nodes. Known ones stay: a speaker does not report an interface that is down, but its network
-// still exists.
-func (b *state) updateSubnets(all []netip.Prefix) {
-	for _, p := range all {
+// updateSubnets sets the subnets of nodes.
+func (b *state) updateSubnets(all map[netip.Prefix]bool) {
+	before := len(b.networks)
+	for p := range b.networks {
+		if !all[p] {
+			delete(b.networks, p)
+			b.freeEnds(p)
+		}
+	}
+	freed := len(b.networks) < before
+	for p := range all {
 		if !b.networks[p] {
 			b.networks[p] = true
 			b.useEnds(p, false)
 		}
+	}
+	if freed {
+		b.allocateWaiting()
 	}
 }
 
@@ -64,25 +74,37 @@ func (b *state) presumeSubnets(n *corev1.Node) {
 	}
 }
 
-// useEnds marks the first and last address of a subnet as used. Hosts treat them as the network and broadcast address, and IPv6
-// routers answer for the first one.
-func (b *state) useEnds(p netip.Prefix, presumed bool) {
-	ends := map[string]string{"the subnet-router anycast address": p.Addr().String()}
+// endsOf returns the first and last address of a subnet, by their names. Hosts treat them as the network and broadcast address, and
+// IPv6 routers answer for the first one.
+func endsOf(p netip.Prefix) map[string]netip.Addr {
 	if p.Addr().Is4() {
-		ends = map[string]string{"the network address": p.Addr().String(), "the broadcast address": netipx.PrefixLastIP(p).String()}
+		return map[string]netip.Addr{"the network address": p.Addr(), "the broadcast address": netipx.PrefixLastIP(p)}
 	}
-	for what, addr := range ends {
+	return map[string]netip.Addr{"the subnet-router anycast address": p.Addr()}
+}
+
+// useEnds marks the ends of a subnet as used.
+func (b *state) useEnds(p netip.Prefix, presumed bool) {
+	for what, addr := range endsOf(p) {
+		user := ipam.User{ID: fmt.Sprint(what, " ", p), Name: fmt.Sprint(what, " of ", p), OnRequest: presumed}
 		if presumed {
-			what = "probably " + what
+			user.Name = "probably " + user.Name
 		}
-		b.setUser(ipam.User{ID: fmt.Sprintf("%s %v", what, p), Name: fmt.Sprintf("%s of %v", what, p), OnRequest: presumed}, []string{addr})
+		b.setUser(user, []string{addr.String()})
 	}
 }
 
-// readSubnets adds the subnets that speakers report, or presumes them from the Nodes' addresses.
+// freeEnds reverts useEnds.
+func (b *state) freeEnds(p netip.Prefix) {
+	for what := range endsOf(p) {
+		b.setUser(ipam.User{ID: fmt.Sprint(what, " ", p)}, nil)
+	}
+}
+
+// readSubnets sets the subnets that speakers report, or presumes them from the Nodes' addresses.
 func (b *state) readSubnets(f facts) {
 	if b.hasSpeakers {
-		b.updateSubnets(f.speakers.Subnets())
+		b.updateSubnets(b.subnets.Update(f.speakers))
 		return
 	}
 	for _, n := range f.nodes {

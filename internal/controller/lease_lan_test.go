@@ -113,7 +113,7 @@ func (l *leaseLAN) run(d time.Duration) {
 }
 
 func (l *leaseLAN) stepController(all reports.Speakers) {
-	l.updateSubnets(all.Subnets())
+	l.updateSubnets(l.subnets.Update(all))
 	l.facts.reports, l.facts.subnets, l.facts.now = all.Leases(), all.IPv4Subnets(), time.Now()
 	l.after(0)
 	for key, e := range l.services { // as after a write of its status

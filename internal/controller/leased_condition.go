@@ -27,7 +27,12 @@ func (p *leasePart) updateLeased(all []*lease, now time.Time) {
 		if of[e] == nil {
 			return nil
 		}
-		return p.leasedCondition(of[e], p.condition(e), now)
+		shown := p.condition(e)
+		c := p.leasedCondition(of[e], shown, now)
+		if c != shown && of[e].ignored != "" {
+			c.Message += ". " + of[e].ignored
+		}
+		return c
 	})
 }
 

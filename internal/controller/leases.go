@@ -8,6 +8,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -71,6 +72,7 @@ type lease struct {
 // progress is what is known about the speakers' work on a lease. Each time is zero while it does not apply.
 type progress struct {
 	report        reports.Lease // the last one; its State is empty without a report
+	ignored       string        // why the report of another address does not count, as a sentence
 	unreported    time.Time     // since when no speaker has had a report
 	failedSince   time.Time     // since when Services have waited for it although the request has failed
 	replacedSince time.Time     // since when its interface has had another subnet
@@ -102,8 +104,10 @@ func (l *lease) abandoned(now time.Time) bool {
 
 // leaseFacts is what leases depend on, apart from the state.
 type leaseFacts struct {
-	cluster   string          // the UID of kube-system
-	nodeNames map[string]bool // which are host names too
+	cluster   string                // the UID of kube-system
+	nodeNames map[string]bool       // which are host names too
+	labels    map[string]labels.Set // of the nodes
+	config    *config.Config
 	reports   reports.Leases
 	subnets   reports.IPv4Subnets
 	now       time.Time
@@ -115,11 +119,11 @@ func (p *leasePart) update(f *facts) time.Duration {
 		return 0
 	}
 	p.updateTables(f.pools, f.objects)
-	known := leaseFacts{cluster: f.cluster, nodeNames: map[string]bool{}, now: f.now}
+	known := leaseFacts{cluster: f.cluster, nodeNames: map[string]bool{}, labels: map[string]labels.Set{}, config: f.config, now: f.now}
 	if len(p.tables) > 0 {
 		known.reports, known.subnets = f.speakers.Leases(), f.speakers.IPv4Subnets()
 		for _, n := range f.nodes {
-			known.nodeNames[firstLabel(n.Name)] = true
+			known.nodeNames[firstLabel(n.Name)], known.labels[n.Name] = true, n.Labels
 		}
 	}
 	return p.updateLeases(known)
@@ -291,7 +295,7 @@ func (t *leaseTable) leaseFor(services []*serviceState, cluster string) *lease {
 // applyReport reads what speakers report about a lease. If the server has granted another address, the lease takes it,
 // and its Services move.
 func (p *leasePart) applyReport(l *lease, f leaseFacts) {
-	report, exists := f.reports.About(l.MAC, l.Address)
+	report, exists := l.credibleReport(f)
 	if !exists || l.queued {
 		if l.unreported = cmp.Or(l.unreported, f.now); l.abandoned(f.now) {
 			l.report = reports.Lease{}

@@ -32,11 +32,12 @@ type leasing struct {
 func newLeasing(t *testing.T, dhcp config.DHCP, others ...config.Pool) *leasing {
 	l := &leasing{state: newState(""), t: t, facts: leaseFacts{
 		cluster: "uid", nodeNames: map[string]bool{"n1": true}, reports: reports.Leases{}, now: time.Unix(1000, 0),
+		config: &config.Config{},
 	}}
 	l.part = partOf[*leasePart](l.state)
 	pools := append(others, config.Pool{Name: "lan", Addresses: &netipx.IPSet{}, AutoAssign: true, DHCP: &dhcp})
 	l.updatePools(pools)
-	l.updateSubnets([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")})
+	l.updateSubnets(map[netip.Prefix]bool{netip.MustParsePrefix("192.0.2.0/24"): true})
 	object := known(&v1beta1.IPAddressPool{})
 	l.part.updateTables(pools, map[queueKey]configObject{configKey(config.KindIPAddressPool, "lan"): object})
 	return l

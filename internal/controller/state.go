@@ -14,6 +14,7 @@ import (
 	"heraldlb.io/herald/internal/config"
 	"heraldlb.io/herald/internal/ipam"
 	"heraldlb.io/herald/internal/kube"
+	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -34,6 +35,7 @@ type state struct {
 	users map[types.NamespacedName]bool
 	// networks are the subnets in which nodes are or were.
 	networks map[netip.Prefix]bool
+	subnets  reports.KnownSubnets // from which networks come, if there are speakers
 	// k3sServers are the Nodes that are servers of k3s, and whether each can run ServiceLB.
 	k3sServers map[string]bool
 	// replaced are the Services whose addresses another client has just replaced. recordReplaced clears it.

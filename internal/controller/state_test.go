@@ -75,12 +75,14 @@ func TestAPIServerAddressIsAssignedOnlyOnRequest(t *testing.T) {
 func TestBroadcastAddressStaysReservedWhileLinkIsDown(t *testing.T) {
 	b := newState("")
 	b.updatePools(poolsOf(t, "192.0.2.254/31"))
-	b.updateSubnets([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")})
+	b.hasSpeakers = true
+	b.readSubnets(facts{speakers: allCurrent(speakerIn("n1", "192.0.2.0/24"))})
 	first, second := balanced("first", 0), balanced("second", 1)
 	b.start([]*corev1.Service{first, second}, time.Now())
 	wantAddress(t, b, "while the link is up", first, "192.0.2.254")
 	wantAddress(t, b, "while the link is up", second, "")
-	b.updateSubnets(nil)
+	b.readSubnets(facts{speakers: allCurrent(speakerIn("n1"))})
+	b.allocateWaiting()
 	wantAddress(t, b, "when it is down", second, "")
 }
 

@@ -36,6 +36,15 @@ func (f freshAddress) unknown(conflict reports.Announcement) bool {
 	return f.owner == "" || f.owner == conflict.Slice.NodeName && conflict.Since.Sub(f.since) < probing
 }
 
+// announcedByOthers reports whether another node announces the address of a conflict. Clients can then know it, whatever the node with
+// the conflict says about the time.
+func announcedByOthers(conflict reports.Announcement, all []reports.Announcement) bool {
+	return slices.ContainsFunc(all, func(a reports.Announcement) bool {
+		announces := a.Role == v1beta1.RoleOwner && a.State != reports.Gone
+		return announces && a.Address == conflict.Address && a.Slice.NodeName != conflict.Slice.NodeName
+	})
+}
+
 // replaceTaken gives a Service another address if a host outside the cluster had a fresh one first. Requested addresses stay, and those that the
 // Service has from another load balancer. Until another controller leads, a Service only gets the address again if it requests it. replaceTaken
 // reports whether the Service has other addresses now.
@@ -51,6 +60,9 @@ func (b *state) replaceTaken(e *serviceState, all []reports.Announcement) bool {
 		addr, err := netip.ParseAddr(a.Address)
 		if err != nil || a.State != reports.Current || a.Role != v1beta1.RoleNone || a.Reason != v1beta1.ReasonAddressConflict || e.replaced == maxReplaced ||
 			!slices.ContainsFunc(e.fresh, func(f freshAddress) bool { return f.addr == addr && f.unknown(a) }) || e.requests(addr) || !slices.Equal(b.alloc.Holders(addr), []types.NamespacedName{e.key}) {
+			continue
+		}
+		if announcedByOthers(a, all) {
 			continue
 		}
 		e.replaced++

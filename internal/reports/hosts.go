@@ -42,20 +42,6 @@ func (all Speakers) Hosts() map[string]Host {
 	return out
 }
 
-// Subnets returns the subnets in which nodes are or were, except those of single hosts and point-to-point links.
-func (all Speakers) Subnets() (subnets []netip.Prefix) {
-	for _, s := range all.objects {
-		for _, i := range s.Status.Interfaces {
-			for _, p := range Subnets(i) {
-				if p.Addr().BitLen()-p.Bits() > 1 {
-					subnets = append(subnets, p.Masked())
-				}
-			}
-		}
-	}
-	return subnets
-}
-
 // Reported reports whether any speaker has written its status.
 func (all Speakers) Reported() bool {
 	return slices.ContainsFunc(all.objects, func(s *v1beta1.Speaker) bool {

@@ -2,8 +2,10 @@ package reports
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 
@@ -16,20 +18,19 @@ type Lease struct {
 	Node string
 
 	version string // of the Speaker
+	away    bool   // its speaker is restarting
 }
 
-// Leases are the current reports about DHCP leases, by MAC address.
+// Leases are the reports about DHCP leases, by MAC address.
 type Leases map[string][]Lease
 
-// Leases returns the reports of the speakers whose state is Current.
+// Leases returns the reports of the speakers that are not Gone. Those that are Away count only for OtherRenewer: one speaker
+// can say that of all others.
 func (all Speakers) Leases() Leases {
 	out := Leases{}
-	for _, s := range all.objects {
-		if all.States[s.Name] != Current {
-			continue
-		}
+	for _, s := range all.present() {
 		for _, r := range s.Status.Leases {
-			out[r.MAC] = append(out[r.MAC], Lease{r, s.Name, s.ResourceVersion})
+			out[r.MAC] = append(out[r.MAC], Lease{r, s.Name, s.ResourceVersion, all.States[s.Name] == Away})
 		}
 	}
 	return out
@@ -41,7 +42,7 @@ func (all Leases) About(mac, address string) (best Lease, exists bool) {
 	var assisted []Lease
 	for _, r := range all[mac] {
 		switch {
-		case r.Requested != address || r.State == v1beta1.LeaseReleased:
+		case r.away || r.Requested != address || r.State == v1beta1.LeaseReleased:
 		case r.Assists:
 			assisted = append(assisted, r)
 		case !exists || r.precedes(best):
@@ -58,6 +59,19 @@ func (all Leases) About(mac, address string) (best Lease, exists bool) {
 		}
 	}
 	return best, exists
+}
+
+// OtherRenewer returns another node than that of a report which renews the same address as its owner, and has got no other one. It
+// is empty if there is none.
+func (all Leases) OtherRenewer(r Lease) (node string) {
+	for _, o := range all[r.MAC] {
+		renews := o.isRenewal() && o.Requested == r.Requested && !o.Assists && o.State != v1beta1.LeaseReleased
+		moves := o.State == v1beta1.LeaseBound && o.Address != o.Requested
+		if renews && !moves && o.Node != r.Node {
+			node = max(node, o.Node) // the order of nodes must not matter
+		}
+	}
+	return node
 }
 
 // precedes reports whether a report counts more than another one. Several nodes can ask for a new address, and the one
@@ -89,7 +103,7 @@ func (r Lease) progress() int {
 // Released reports whether a speaker has released a lease, and none still renews it.
 func (all Leases) Released(mac string) bool {
 	has := func(state v1beta1.LeaseState) bool {
-		return slices.ContainsFunc(all[mac], func(r Lease) bool { return r.State == state })
+		return slices.ContainsFunc(all[mac], func(r Lease) bool { return r.State == state && !r.away })
 	}
 	return has(v1beta1.LeaseReleased) && !has(v1beta1.LeaseBound)
 }
@@ -105,6 +119,13 @@ func (all Speakers) IPv4Subnets() IPv4Subnets {
 			out[s.Name+"/"+i.Name] = slices.DeleteFunc(Subnets(i), func(p netip.Prefix) bool { return !p.Addr().Is4() })
 		}
 	}
+	return out
+}
+
+// Without returns the subnets of all nodes but one.
+func (all IPv4Subnets) Without(node string) IPv4Subnets {
+	out := maps.Clone(all)
+	maps.DeleteFunc(out, func(name string, _ []netip.Prefix) bool { return strings.HasPrefix(name, node+"/") })
 	return out
 }
 
