@@ -26,6 +26,9 @@ func (p *process) addReports(loop *speaker.Loop) {
 		}
 	}
 	reporter := kube.NewReporter(p.client, p.node, p.logger, p.reg)
+	if p.last != nil && p.last.Served {
+		reporter.Resume()
+	}
 	p.running.Go(func() { reporter.Run(p.parts) })
 	loop.ReportTo(reporter, cmdline.Version())
 }

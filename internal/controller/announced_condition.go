@@ -24,7 +24,8 @@ func announcedCondition(addrs []netip.Addr, all []reports.Announcement) (c *meta
 	c = &metav1.Condition{Type: service.ConditionAnnounced, Status: metav1.ConditionTrue, Reason: service.ReasonAnnounced}
 	var messages []string
 	for _, addr := range addrs {
-		about := slices.DeleteFunc(slices.Clone(all), func(a reports.Announcement) bool { return a.Address != addr.String() })
+		address := addr.String()
+		about := slices.DeleteFunc(slices.Clone(all), func(a reports.Announcement) bool { return a.Address != address })
 		reports.Settle(about)
 		status, reason, message, unsure := announcedStatus(about)
 		switch {
@@ -36,7 +37,7 @@ func announcedCondition(addrs []netip.Addr, all []reports.Announcement) (c *meta
 			c.Status, c.Reason = status, reason
 		}
 		unsettled = unsettled || unsure
-		messages = append(messages, addr.String()+" "+message)
+		messages = append(messages, address+" "+message)
 	}
 	c.Message = strings.Join(messages, "; ")
 	return c, unsettled

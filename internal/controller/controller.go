@@ -224,7 +224,6 @@ func (c *Controller) addHandlers() (stop func(), err error) {
 	}
 	if c.speakers != nil {
 		c.speakers.reset(c.queue)
-		handlers[c.speakers.slices] = c.sliceHandler()
 		handlers[c.speakers.summaries] = cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, obj any) { c.summarize(obj) }, DeleteFunc: c.summarize}
 		handlers[c.speakers.speakers] = c.handler(func(types.NamespacedName) { c.updateSpeakers() })
 	}
@@ -238,7 +237,8 @@ func (c *Controller) addHandlers() (stop func(), err error) {
 		remove()
 		return nil, err
 	}
-	return func() { end(); remove() }, nil
+	unfollow := c.followSlices()
+	return func() { unfollow(); end(); remove() }, nil
 }
 
 // handler returns a handler that calls update for each object that changes.
@@ -254,9 +254,15 @@ func (c *Controller) handler(update func(types.NamespacedName)) cache.ResourceEv
 func (c *Controller) nodeHandler() cache.ResourceEventHandler {
 	handler := c.handler(c.updateNode)
 	changed := handler.AddFunc
+	recheck := c.handler(func(key types.NamespacedName) { c.speakers.recheckNode(key.Name) }).AddFunc // only reports of existing nodes count
 	handler.AddFunc = func(obj any) {
 		changed(obj)
+		recheck(obj)
 		c.summarize(obj)
+	}
+	handler.DeleteFunc = func(obj any) {
+		changed(obj)
+		recheck(obj)
 	}
 	handler.UpdateFunc = func(before, after any) {
 		was, is := before.(*corev1.Node), after.(*corev1.Node)

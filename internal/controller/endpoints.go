@@ -18,6 +18,9 @@ import (
 
 // This file reads the endpoints of Services if a part needs them. In most clusters, only the speakers do that.
 
+// indexService is the index of the EndpointSlices by Service.
+const indexService = "service"
+
 // withEndpoints returns a Service with the nodes that can serve it. There are none while they are not known.
 func (b *state) withEndpoints(e *serviceState) (svc cluster.Service, known bool) {
 	if b.endpoints == nil {

@@ -66,7 +66,6 @@ func (c *Controller) updateNode(key types.NamespacedName) {
 	c.reviewSoon()
 	if c.speakers != nil {
 		c.updateSpeakers()
-		c.speakers.recheckNode(key.Name)
 	}
 }
 

@@ -1,13 +1,10 @@
 package controller
 
 import (
-	"cmp"
 	"context"
-	"slices"
-	"strings"
 	"time"
-	"unique"
 
+	"github.com/go-kit/log/level"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
@@ -30,11 +27,12 @@ const (
 )
 
 // speakers contains the reports of speakers, and the Services whose service.ConditionAnnounced they may change. Its recheck
-// method and await may be called on nil: if the configuration is a ConfigMap, speakers have no CRDs for
+// and recheckNode methods and await may be called on nil: if the configuration is a ConfigMap, speakers have no CRDs for
 // their reports.
 type speakers struct {
-	slices, speakers, nodes cache.SharedIndexInformer
-	summaries               cache.SharedIndexInformer // what speakers read instead of Nodes
+	slices          *sliceCache
+	speakers, nodes cache.SharedIndexInformer
+	summaries       cache.SharedIndexInformer // what speakers read instead of Nodes
 
 	unsettledDelay time.Duration // unsettledDelay, shorter in tests
 
@@ -69,92 +67,14 @@ func (l *fifo) next() (key types.NamespacedName, ok bool) {
 	return key, true
 }
 
-// Indexes of the AnnouncementSlices.
-const (
-	indexService = "service"
-	indexNode    = "node"
-)
-
 func newSpeakers(c *kube.Client) *speakers {
 	s := &speakers{
-		slices: c.AnnouncementSlices(), speakers: c.Speakers(), nodes: c.Nodes(), summaries: c.NodeSummaries(), unsettledDelay: unsettledDelay,
+		slices: newSliceCache(c), speakers: c.Speakers(), nodes: c.Nodes(), summaries: c.NodeSummaries(), unsettledDelay: unsettledDelay,
 	}
-	if err := s.slices.AddIndexers(cache.Indexers{
-		indexService: func(obj any) ([]string, error) {
-			var keys []string
-			for key := range servicesIn(obj) {
-				keys = append(keys, key.String())
-			}
-			return keys, nil
-		},
-		indexNode: func(obj any) ([]string, error) {
-			slice, _ := obj.(*v1beta1.AnnouncementSlice)
-			return []string{slice.NodeName}, nil
-		},
-	}); err != nil {
+	if err := s.nodes.SetTransform(trimNode); err != nil {
 		panic(err) // only after the informer has started
 	}
-	for i, trim := range map[cache.SharedIndexInformer]cache.TransformFunc{s.nodes: trimNode, s.slices: trimSlice} {
-		if err := i.SetTransform(trim); err != nil {
-			panic(err) // only after the informer has started
-		}
-	}
 	return s
-}
-
-// anyPeer replaces the peers of an announcement, because only their presence matters.
-var anyPeer = []string{"any"}
-
-// trimSlice keeps only what service.ConditionAnnounced needs, sorted by Service, with one copy of each string: with BGP, each
-// node reports every Service.
-func trimSlice(obj any) (any, error) {
-	s, ok := obj.(*v1beta1.AnnouncementSlice)
-	if !ok {
-		return obj, nil
-	}
-	s.ManagedFields, s.OwnerReferences = nil, nil
-	for i := range s.Announcements {
-		a := &s.Announcements[i]
-		a.Interfaces = nil
-		if len(a.Peers) > 0 {
-			a.Peers = anyPeer
-		}
-		a.Namespace, a.Name, a.Address = unique.Make(a.Namespace).Value(), unique.Make(a.Name).Value(), unique.Make(a.Address).Value()
-		a.Role, a.Protocol = unique.Make(a.Role).Value(), unique.Make(a.Protocol).Value()
-	}
-	for i := range s.Attempts {
-		a := &s.Attempts[i]
-		a.Namespace, a.Name, a.Address = unique.Make(a.Namespace).Value(), unique.Make(a.Name).Value(), unique.Make(a.Address).Value()
-		a.Result = unique.Make(a.Result).Value()
-		a.Subnet, a.Router = unique.Make(a.Subnet).Value(), unique.Make(a.Router).Value()
-	}
-	slices.SortStableFunc(s.Announcements, func(x, y v1beta1.Announcement) int {
-		return compareServices(keyOfAnnouncement(x), keyOfAnnouncement(y))
-	})
-	slices.SortStableFunc(s.Attempts, func(x, y v1beta1.Attempt) int { return compareServices(keyOfAttempt(x), keyOfAttempt(y)) })
-	return s, nil
-}
-
-func keyOfAnnouncement(a v1beta1.Announcement) types.NamespacedName {
-	return types.NamespacedName{Namespace: a.Namespace, Name: a.Name}
-}
-
-func keyOfAttempt(a v1beta1.Attempt) types.NamespacedName {
-	return types.NamespacedName{Namespace: a.Namespace, Name: a.Name}
-}
-
-func compareServices(x, y types.NamespacedName) int {
-	return cmp.Or(strings.Compare(x.Name, y.Name), strings.Compare(x.Namespace, y.Namespace))
-}
-
-// about returns the part of a list, sorted by Service, that is about one Service.
-func about[T any](all []T, key types.NamespacedName, keyOf func(T) types.NamespacedName) []T {
-	first, _ := slices.BinarySearchFunc(all, key, func(a T, key types.NamespacedName) int { return compareServices(keyOf(a), key) })
-	last := first
-	for last < len(all) && keyOf(all[last]) == key {
-		last++
-	}
-	return all[first:last]
 }
 
 // trimNode keeps what NodeSummaries need, the boot ID, and the networks of pods. It changes the object.
@@ -183,66 +103,40 @@ func (s *speakers) synced() bool {
 	return s.slices.HasSynced() && s.speakers.HasSynced() && s.nodes.HasSynced()
 }
 
-// entries are what an AnnouncementSlice says about one Service.
-type entries struct {
-	announcements []v1beta1.Announcement
-	attempts      []v1beta1.Attempt
-}
-
-// equal reports whether two entries lead to the same conditions.
-func (e entries) equal(o entries) bool {
-	return slices.EqualFunc(e.announcements, o.announcements, func(x, y v1beta1.Announcement) bool {
-		return x.Address == y.Address && x.Role == y.Role && x.Protocol == y.Protocol && x.Reason == y.Reason && x.Message == y.Message &&
-			(len(x.Peers) == 0) == (len(y.Peers) == 0)
-	}) && slices.EqualFunc(e.attempts, o.attempts, func(x, y v1beta1.Attempt) bool {
-		return x.Address == y.Address && x.Result == y.Result && x.Reason == y.Reason && x.Port == y.Port &&
-			x.Subnet == y.Subnet && x.Router == y.Router && x.Request == y.Request
-	})
-}
-
-// servicesIn returns the content of an AnnouncementSlice by Service; nil for any other object.
-func servicesIn(obj any) map[types.NamespacedName]entries {
-	if gone, ok := obj.(cache.DeletedFinalStateUnknown); ok {
-		obj = gone.Obj
+// followSlices rechecks the Services about which a slice says something else, until stop is called.
+func (c *Controller) followSlices() (stop func()) {
+	if c.speakers == nil {
+		return func() {}
 	}
-	slice, ok := obj.(*v1beta1.AnnouncementSlice)
-	if !ok {
-		return nil
-	}
-	out := map[types.NamespacedName]entries{}
-	for _, a := range slice.Announcements {
-		e := out[keyOfAnnouncement(a)]
-		e.announcements = append(e.announcements, a)
-		out[keyOfAnnouncement(a)] = e
-	}
-	for _, a := range slice.Attempts {
-		e := out[keyOfAttempt(a)]
-		e.attempts = append(e.attempts, a)
-		out[keyOfAttempt(a)] = e
-	}
-	return out
-}
-
-// sliceHandler rechecks the Services about which a slice says something else.
-func (c *Controller) sliceHandler() cache.ResourceEventHandler {
-	changed := func(before, after any) {
-		old, now := servicesIn(before), servicesIn(after)
+	ignored := c.speakers.slices.listen(func(changed []types.NamespacedName, ignored string) {
+		if ignored != "" {
+			c.recordIgnored(ignored)
+		}
 		c.update(func() {
-			for key := range old {
-				if !old[key].equal(now[key]) {
-					c.speakers.recheck(key)
-				}
-			}
-			for key := range now {
-				if _, known := old[key]; !known {
-					c.speakers.recheck(key)
-				}
+			for _, key := range changed {
+				c.speakers.recheck(key)
 			}
 		})
+	})
+	for _, node := range ignored {
+		c.recordIgnored(node)
 	}
-	return cache.ResourceEventHandlerFuncs{
-		AddFunc: func(obj any) { changed(nil, obj) }, UpdateFunc: changed, DeleteFunc: func(obj any) { changed(obj, nil) },
+	return func() { c.speakers.slices.listen(nil) }
+}
+
+// eventReportsIgnored is the reason of the event on a Node whose slices exceed its share.
+const eventReportsIgnored = "ReportsIgnored"
+
+func (c *Controller) recordIgnored(node string) {
+	what, remedy := reports.ShareExceeded(node)
+	level.Warn(c.logger).Log("msg", what, "node", node)
+	regarding := corev1.ObjectReference{APIVersion: "v1", Kind: "Node", Name: node}
+	if obj, exists, _ := c.nodes.GetStore().GetByKey(node); exists {
+		regarding.UID = obj.(*corev1.Node).UID
 	}
+	c.events.Record(kube.Event{
+		Regarding: regarding, Type: corev1.EventTypeWarning, Reason: eventReportsIgnored, Action: "Read", Note: what + ". " + remedy,
+	})
 }
 
 // reset clears what an earlier leader had to do.
@@ -260,12 +154,11 @@ func (s *speakers) recheck(key types.NamespacedName) {
 
 // recheckNode queues a check of each Service that a node announces.
 func (s *speakers) recheckNode(name string) {
-	objs, err := s.slices.GetIndexer().ByIndex(indexNode, name)
-	if err != nil {
-		return // only if the index does not exist
+	if s == nil {
+		return
 	}
-	for _, obj := range objs {
-		for key := range servicesIn(obj) {
+	for _, slice := range s.slices.ofNode(name) {
+		for _, key := range slice.services() {
 			s.recheck(key)
 		}
 	}
@@ -310,22 +203,18 @@ func (s *speakers) updateSoon() {
 
 // reports returns what the speakers report about a Service, except those of deleted nodes.
 func (s *speakers) reports(key types.NamespacedName) (announcements []reports.Announcement, attempts []reports.Attempt) {
-	objs, err := s.slices.GetIndexer().ByIndex(indexService, key.String())
-	if err != nil {
-		return nil, nil // only if the index does not exist
-	}
-	for _, obj := range objs {
-		slice := obj.(*v1beta1.AnnouncementSlice)
+	for _, slice := range s.slices.about(key) {
 		if _, exists, _ := s.nodes.GetStore().GetByKey(slice.NodeName); !exists {
 			continue
 		}
-		state := s.states[slice.NodeName]
-		for i, all := 0, about(slice.Announcements, key, keyOfAnnouncement); i < len(all); i++ {
-			announcements = append(announcements, reports.Announcement{Announcement: &all[i], Slice: slice, State: state})
-		}
-		for i, all := 0, about(slice.Attempts, key, keyOfAttempt); i < len(all); i++ {
-			attempts = append(attempts, reports.Attempt{Attempt: &all[i], Node: slice.NodeName, State: state})
+		state, header := s.states[slice.NodeName], &slice.AnnouncementSlice
+		for _, e := range slice.about(key) {
+			if announcement, attempt := e.unpack(); announcement != nil {
+				announcements = append(announcements, reports.Announcement{Announcement: announcement, Slice: header, State: state})
+			} else {
+				attempts = append(attempts, reports.Attempt{Attempt: attempt, Node: slice.NodeName, State: state})
+			}
 		}
 	}
-	return announcements, attempts
+	return reports.Distinct(announcements), reports.DistinctAttempts(attempts)
 }

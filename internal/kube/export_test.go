@@ -26,3 +26,6 @@ func (r *Reporter) Wrote() string {
 	}
 	return ""
 }
+
+// Capacity returns the size of a full slice on a node with n entries.
+var Capacity = capacity

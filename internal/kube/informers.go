@@ -71,7 +71,10 @@ func (c *Client) Secret(namespace, name string) cache.SharedIndexInformer {
 // informer watches a resource in one namespace, or in all if namespace is empty. It never resyncs, so handlers are called only
 // for changes.
 func informer(client rest.Interface, resource, namespace string, example runtime.Object, selector fields.Selector) cache.SharedIndexInformer {
-	lw := cache.NewListWatchFromClient(client, resource, namespace, selector)
+	return informerOf(cache.NewListWatchFromClient(client, resource, namespace, selector), client, resource, example)
+}
+
+func informerOf(lw *cache.ListWatch, client rest.Interface, resource string, example runtime.Object) cache.SharedIndexInformer {
 	inf := cache.NewSharedIndexInformer(
 		cache.ToListWatcherWithWatchListSemantics(reconnecting(lw, resource), client),
 		example, 0,

@@ -34,11 +34,6 @@ func (c *Client) Speakers() cache.SharedIndexInformer {
 	return informer(c.Herald, ResourceSpeakers, "", &v1beta1.Speaker{}, everything)
 }
 
-// AnnouncementSlices watches all AnnouncementSlices.
-func (c *Client) AnnouncementSlices() cache.SharedIndexInformer {
-	return informer(c.Herald, ResourceAnnouncementSlices, "", &v1beta1.AnnouncementSlice{}, everything)
-}
-
 // LastReport is what a speaker needs to know of the one that ran on its node before.
 type LastReport struct {
 	Owned   []netip.Addr // announced by ARP or NDP
@@ -151,6 +146,9 @@ func (o *ownObjects) newer(obj ownObject) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	last, ok := o.written[pathOf(obj)]
+	if ok && last.GetUID() == obj.GetUID() && last.GetResourceVersion() == obj.GetResourceVersion() {
+		o.written[pathOf(obj)] = obj // one copy is enough
+	}
 	return !ok || Newer(obj, last)
 }
 
@@ -163,15 +161,11 @@ func (o *ownObjects) onDelete(obj any) {
 		return
 	}
 	o.mu.Lock()
-	last, ours := o.written[pathOf(own)]
-	ours = ours && last.GetUID() == own.GetUID()
-	if ours {
+	if last, ours := o.written[pathOf(own)]; ours && last.GetUID() == own.GetUID() {
 		delete(o.written, pathOf(own))
 	}
 	o.mu.Unlock()
-	if ours {
-		o.onForeignWrite()
-	}
+	o.onForeignWrite() // also for one that an earlier process wrote
 }
 
 // pathOf returns the resource and name of an object.

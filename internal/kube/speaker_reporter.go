@@ -53,6 +53,7 @@ type Reporter struct {
 
 	soon, rest, late time.Duration
 	timeout          time.Duration
+	routesEnd        time.Time // see Resume
 
 	mu       sync.Mutex
 	uid      types.UID              // of the Node, which owns the objects
@@ -62,11 +63,12 @@ type Reporter struct {
 	tried    []v1beta1.Attempt // see SetAttempts; nil if they have not changed since the last round
 
 	// Used only by the goroutine of Run.
-	lastUrgent  time.Time           // time of the last urgent write
-	urgentPause time.Duration       // minimum time until the next urgent write
-	wanted      *sliceSet           // nil until the first round after SetAnnouncements
-	attempts    [][]v1beta1.Attempt // by number of their slice; nil until the first round after SetAttempts
-	byAddress   map[netip.Addr][]announcementKey
+	lastUrgent  time.Time     // time of the last urgent write
+	urgentPause time.Duration // minimum time until the next urgent write
+	lastCounts  time.Time     // see countsWait
+	wanted      *nodeReport   // nil until the first round after SetAnnouncements
+	alarm       *time.Timer   // see notifyAt
+	alarmAt     time.Time
 	failure     string // the last logged error
 }
 
@@ -75,11 +77,15 @@ func NewReporter(c *Client, node string, logger log.Logger, reg prometheus.Regis
 	r := &Reporter{
 		node: node, logger: logger, changed: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
 		soon: reportSoon, rest: reportRest, late: reportLate, timeout: reportTimeout, urgentPause: reportUrgent,
-		pending: map[netip.Addr][]v1beta1.Announcement{}, byAddress: map[netip.Addr][]announcementKey{},
+		pending: map[netip.Addr][]v1beta1.Announcement{},
 	}
 	r.own = newOwnObjects(c, node, reg, r.notify)
 	return r
 }
+
+// Resume says that a speaker has served on this node since its kernel started, so that its routes are about to be announced
+// again. It must be called before Run.
+func (r *Reporter) Resume() { r.routesEnd = time.Now().Add(noPeersWait) }
 
 // SetStatus sets the speaker's status and the UID of its Node. If the UID is empty, the Node does not exist, and nothing is
 // written. Transition times of conditions are set automatically.
@@ -126,6 +132,17 @@ func (r *Reporter) SetAttempts(all []v1beta1.Attempt) {
 
 func (r *Reporter) notify() { idle.Notify(r.changed) }
 
+// notifyAt causes a round at a time, or an earlier one that must call it again.
+func (r *Reporter) notifyAt(at time.Time) {
+	if r.alarmAt.After(time.Now()) && !at.Before(r.alarmAt) {
+		return
+	}
+	if r.alarm != nil {
+		r.alarm.Stop()
+	}
+	r.alarm, r.alarmAt = time.AfterFunc(time.Until(at), r.notify), at
+}
+
 // Run writes until ctx is done, and then once more.
 func (r *Reporter) Run(ctx context.Context) {
 	if r.own.run(ctx) != nil {
@@ -135,11 +152,11 @@ func (r *Reporter) Run(ctx context.Context) {
 	for rest := r.rest; ; {
 		await(ctx, r, r.changed)
 		if !await(ctx, r, time.After(max(r.soon, time.Until(next)))) {
-			r.round(reportFlush, false)
+			r.round(reportFlush, lastRound)
 			return
 		}
 		began := time.Now()
-		switch busy, err := r.round(r.timeout, false); {
+		switch busy, err := r.round(r.timeout, regularRound); {
 		case !busy:
 			continue
 		case err == nil:
@@ -166,18 +183,31 @@ func await[T any](ctx context.Context, r *Reporter, value <-chan T) bool {
 			return true
 		case <-rested:
 		case <-urgent:
-			r.round(r.timeout, true)
+			r.round(r.timeout, urgentRound)
 			r.lastUrgent = time.Now()
 		}
 	}
 }
 
+type roundKind int
+
+const (
+	regularRound roundKind = iota
+	urgentRound            // writes only the Speaker
+	lastRound              // of the process
+)
+
 // round writes each object that differs from the desired state, and reports whether there was any. It ends at the first
 // failure, and the next round continues. Only the timeout cancels a write, because its result would be unknown.
-func (r *Reporter) round(limit time.Duration, urgent bool) (busy bool, err error) {
+func (r *Reporter) round(limit time.Duration, kind roundKind) (busy bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
+	began, urgent := time.Now(), kind == urgentRound
 	for _, write := range r.due(urgent) {
+		if busy && kind == regularRound && r.yields(time.Since(began)) {
+			r.notify()
+			break
+		}
 		busy = true
 		if err = write(ctx); err == nil {
 			continue
@@ -196,6 +226,11 @@ func (r *Reporter) round(limit time.Duration, urgent bool) (busy bool, err error
 		r.failure, r.urgentPause = "", reportUrgent
 	}
 	return busy, nil
+}
+
+// yields reports whether a round of many writes leaves the rest to the next one: before its time is up, or for an urgent write.
+func (r *Reporter) yields(elapsed time.Duration) bool {
+	return elapsed > r.timeout/2 || elapsed > reportUrgent && len(r.urgent) > 0
 }
 
 // due returns the necessary writes. If urgent is true, it returns only those of the Speaker.
@@ -238,50 +273,71 @@ func (r *Reporter) dueSpeaker(owners []metav1.OwnerReference, status *v1beta1.Sp
 		return meta.FindStatusCondition(status.Conditions, c.Type) == nil
 	})
 	next.Status.Conditions, _ = NextConditions(next.Generation, kept, status.Conditions, time.Now())
-	if have == nil || !equality.Semantic.DeepEqual(before, next.Status) {
+	if have == nil || !equality.Semantic.DeepEqual(before, next.Status) && !r.countsWait(before, next.Status) {
 		due = append(due, r.own.update(next))
 	}
 	return due
 }
 
-func (r *Reporter) dueSlices(owners []metav1.OwnerReference) (due []func(context.Context) error) {
-	shown := map[int]*v1beta1.AnnouncementSlice{}
+// countsWait reports whether only the numbers of prefixes have changed, and that is not to be written yet. With BGP, each new
+// Service would rewrite the Speakers of all nodes.
+func (r *Reporter) countsWait(before, next v1beta1.SpeakerStatus) bool {
+	if len(before.Sessions) != len(next.Sessions) {
+		return false
+	}
+	next.Sessions = slices.Clone(next.Sessions)
+	for i, was := range before.Sessions {
+		if is := &next.Sessions[i]; min(was.PrefixesSent, is.PrefixesSent) > manyPrefixes {
+			is.PrefixesSent = was.PrefixesSent
+		}
+	}
+	if !equality.Semantic.DeepEqual(before, next) {
+		return false
+	}
+	if end := r.lastCounts.Add(r.late); time.Now().Before(end) {
+		r.notifyAt(end)
+		return true
+	}
+	r.lastCounts = time.Now()
+	return false
+}
+
+// dueSlices returns the necessary writes of slices. An entry that moves to another slice is added before it is removed.
+func (r *Reporter) dueSlices(owners []metav1.OwnerReference) []func(context.Context) error {
+	var foreign, creates, updates, deletes []func(context.Context) error
+	stored := map[int]*v1beta1.AnnouncementSlice{}
 	for _, s := range r.own.slices() {
-		number, ok := r.numberOf(s.Name)
-		if !ok || !equality.Semantic.DeepEqual(s.OwnerReferences, owners) {
-			due = append(due, r.own.delete(s))
+		if number, ok := r.numberOf(s.Name); ok && slices.Equal(s.OwnerReferences, owners) {
+			stored[number] = s
+		} else {
+			foreign = append(foreign, r.own.delete(s))
+		}
+	}
+	r.updateWanted(stored)
+	for number, want := range r.wanted.slices {
+		have := stored[number]
+		if have == want.equals && (have != nil || len(want.entries) == 0) {
 			continue
 		}
-		shown[number] = s
-	}
-	r.updateWanted(shown)
-	r.updateAttempts(shown)
-	for number := range max(len(r.wanted.slices), len(r.attempts)) {
-		have, announcements := shown[number], r.wanted.content(number)
-		var tried []v1beta1.Attempt
+		want.equals = nil
+		announcements, attempts := want.content()
 		switch {
-		case number < len(r.attempts):
-			tried = r.attempts[number]
-		case r.attempts == nil && have != nil: // those of the process before stay until this one knows better
-			tried = have.Attempts
-		}
-		switch {
-		case len(announcements)+len(tried) == 0:
-			if have != nil {
-				due = append(due, r.own.delete(have))
-			}
+		case len(want.entries) == 0:
+			deletes = append(deletes, r.own.delete(have))
 		case have == nil:
-			due = append(due, r.own.create(&v1beta1.AnnouncementSlice{
+			creates = append(creates, r.own.create(&v1beta1.AnnouncementSlice{
 				ObjectMeta: metav1.ObjectMeta{Name: r.node + "-" + strconv.Itoa(number), OwnerReferences: owners},
-				NodeName:   r.node, Announcements: announcements, Attempts: tried,
+				NodeName:   r.node, Announcements: announcements, Attempts: attempts,
 			}))
-		case !equality.Semantic.DeepEqual(have.Announcements, announcements) || !equality.Semantic.DeepEqual(have.Attempts, tried):
-			next := have.DeepCopy()
-			next.Announcements, next.Attempts = announcements, tried
-			due = append(due, r.own.update(next))
+		case equality.Semantic.DeepEqual(have.Announcements, announcements) && equality.Semantic.DeepEqual(have.Attempts, attempts):
+			want.equals = have
+		default:
+			next := *have
+			next.Announcements, next.Attempts = announcements, attempts
+			updates = append(updates, r.own.update(&next))
 		}
 	}
-	return due
+	return slices.Concat(foreign, creates, updates, deletes)
 }
 
 // maxSlices limits the numbers of slices that are recognized as ours.
@@ -294,72 +350,24 @@ func (r *Reporter) numberOf(name string) (int, bool) {
 	return n, ok && err == nil && n >= 0 && n < maxSlices && strconv.Itoa(n) == digits
 }
 
-// updateWanted updates the desired content of the slices. The first call starts with the existing slices.
-func (r *Reporter) updateWanted(shown map[int]*v1beta1.AnnouncementSlice) {
+// updateWanted updates the desired content of the slices. The first call starts with the stored ones.
+func (r *Reporter) updateWanted(stored map[int]*v1beta1.AnnouncementSlice) {
 	r.mu.Lock()
-	pending := r.pending
-	r.pending = map[netip.Addr][]v1beta1.Announcement{}
+	pending, tried := r.pending, r.tried
+	r.pending, r.tried = map[netip.Addr][]v1beta1.Announcement{}, nil
 	r.mu.Unlock()
-	first := r.wanted == nil
-	if first {
-		r.wanted = newSliceSet()
-		for number, s := range shown {
-			r.wanted.adopt(number, s.Announcements)
-		}
+	if r.wanted == nil {
+		r.wanted = newNodeReport(stored, pending, r.routesEnd)
 	}
-	for number := range shown { // also an empty one, so that it is deleted
-		r.wanted.extend(number)
+	for number := range stored {
+		r.wanted.numbered(number) // also one that is not wanted, so that it is deleted
 	}
-	current := map[announcementKey]bool{}
-	now := metav1.NewMicroTime(time.Now().Truncate(time.Microsecond))
-	for addr, announcements := range pending {
-		var keys []announcementKey
-		for _, a := range announcements {
-			keys = append(keys, keyOfAnnouncement(a))
-			current[keyOfAnnouncement(a)] = true
-		}
-		for _, p := range r.byAddress[addr] {
-			if !current[p] {
-				r.wanted.remove(p)
-			}
-		}
-		delete(r.byAddress, addr)
-		if len(keys) > 0 {
-			r.byAddress[addr] = keys
-		}
-		r.wanted.put(announcements, now)
+	r.wanted.setAnnouncements(pending, time.Now())
+	if tried != nil {
+		r.wanted.setAttempts(tried)
 	}
-	if first {
-		for p := range r.wanted.keys {
-			if !current[p] {
-				r.wanted.remove(p) // from an earlier process
-			}
-		}
+	r.wanted.arrange()
+	if !r.wanted.until.IsZero() {
+		r.notifyAt(r.wanted.until)
 	}
-	r.wanted.tidy()
-	clear(r.wanted.changed)
-}
-
-// updateAttempts updates the desired attempts in the slices.
-func (r *Reporter) updateAttempts(shown map[int]*v1beta1.AnnouncementSlice) {
-	r.mu.Lock()
-	tried := r.tried
-	r.tried = nil
-	r.mu.Unlock()
-	if tried == nil {
-		return
-	}
-	type key struct{ namespace, name, address string }
-	last := map[key]v1beta1.Attempt{}
-	for _, s := range shown {
-		for _, a := range s.Attempts {
-			last[key{a.Namespace, a.Name, a.Address}] = a
-		}
-	}
-	for i, a := range tried {
-		if tried[i].Since = metav1.NewMicroTime(a.Since.Truncate(time.Microsecond)); a.Result == "" { // the API has no shorter times
-			tried[i] = last[key{a.Namespace, a.Name, a.Address}]
-		}
-	}
-	r.attempts = spread(slices.DeleteFunc(tried, func(a v1beta1.Attempt) bool { return a.Result == "" }))
 }

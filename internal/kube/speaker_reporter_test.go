@@ -231,8 +231,8 @@ func TestUnchangedReportIsWrittenOnce(t *testing.T) {
 			t.Fatalf("the Speaker is %+v", s)
 		}
 		before := api.Writes()
-		if len(before) != 2+3 {
-			t.Errorf("1,100 addresses were written as %q, want the Speaker, its status and 3 slices", before)
+		if len(before) != 2+40 {
+			t.Errorf("1,100 addresses were written as %q, want the Speaker, its status and 40 slices", before)
 		}
 		for range 50 {
 			r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
@@ -280,7 +280,7 @@ func TestTakeoverNeedsFewWrites(t *testing.T) {
 			r.SetAnnouncements(announced(2000+i, 1))
 		}
 		wait.For(t, "1,000 more addresses are reported", func() bool { return shows(api, nodeUID, announced(0, 3000)) })
-		if n := writes(api) - before; n > 6 {
+		if n := writes(api) - before; n > 40 {
 			t.Errorf("1,000 addresses that come one by one cost %d writes", n)
 		}
 	})
@@ -553,7 +553,7 @@ func TestSlicesContainLastAnnouncements(t *testing.T) {
 			r.SetAnnouncements(change)
 			wait.For(t, fmt.Sprint("round ", round, " is shown"), func() bool { return shows(api, nodeUID, want) })
 		}
-		if n := len(api.AnnouncementSlices()); n > 2*(len(want)/v1beta1.MaxAnnouncements+1) {
+		if n := len(api.AnnouncementSlices()); n > 2*(len(want)/kube.Capacity(len(want))+1) {
 			t.Errorf("%d addresses are in %d slices", len(want), n)
 		}
 		if !slices.ContainsFunc(api.Writes(), func(w string) bool { return strings.HasPrefix(w, "PUT announcementslices") }) {

@@ -31,6 +31,35 @@ const (
 	InForce
 )
 
+// Distinct returns the announcements for one Service without repetitions: one for each node, address and protocol, from the
+// newest slice. An entry is in two slices while its speaker moves it. Distinct changes the list.
+func Distinct(all []Announcement) []Announcement {
+	key := func(a Announcement) [3]string { return [3]string{a.Slice.NodeName, a.Address, string(a.Protocol)} }
+	return distinct(all, key, func(a, earlier Announcement) bool { return writtenAfter(a.Slice, earlier.Slice) })
+}
+
+// DistinctAttempts is Distinct for attempts: the last result of each node for an address counts.
+func DistinctAttempts(all []Attempt) []Attempt {
+	key := func(a Attempt) [3]string { return [3]string{a.Node, a.Address} }
+	return distinct(all, key, func(a, earlier Attempt) bool { return !a.Since.Before(&earlier.Since) })
+}
+
+func distinct[T any](all []T, key func(T) [3]string, replaces func(a, earlier T) bool) []T {
+	if len(all) < 2 {
+		return all
+	}
+	out, index := all[:0], make(map[[3]string]int, len(all))
+	for _, a := range all {
+		switch i, repeated := index[key(a)]; {
+		case !repeated:
+			index[key(a)], out = len(out), append(out, a)
+		case replaces(a, out[i]):
+			out[i] = a
+		}
+	}
+	return out
+}
+
 // Settle sets the Standing of all announcements of an address for a Service. Any number of nodes can announce it by BGP. By layer 2 there is
 // one owner, or one reason that no node announces it. The report with the newest resource version counts. If no current speaker reports either, the last
 // owner counts. What a speaker announced is still in force while it restarts, unless a current speaker reports that no node announces the address.

@@ -132,7 +132,8 @@ func settle(s *Snapshot) (out settled) {
 		}
 	}
 	slices.SortFunc(all, func(x, y Announcement) int {
-		return cmp.Or(x.source.Addr.Compare(y.source.Addr), cmp.Compare(x.Service, y.Service), cmp.Compare(x.Protocol, y.Protocol), cmp.Compare(x.Node, y.Node))
+		return cmp.Or(x.source.Addr.Compare(y.source.Addr), cmp.Compare(x.Service, y.Service), cmp.Compare(x.Protocol, y.Protocol),
+			cmp.Compare(x.Node, y.Node), cmp.Compare(x.Address, y.Address))
 	})
 	out.inForce = all[:0]
 	var about []reports.Announcement
@@ -145,14 +146,20 @@ func settle(s *Snapshot) (out settled) {
 		for _, a := range all[:n] {
 			about = append(about, a.source)
 		}
+		about = reports.Distinct(about)
 		reports.Settle(about)
-		for i, a := range all[:n] {
-			switch about[i].Standing {
+		next := 0 // in about, which has the order of all
+		for _, a := range all[:n] {
+			if next == len(about) || about[next].Announcement != a.source.Announcement {
+				continue // a repetition
+			}
+			switch about[next].Standing {
 			case reports.InForce:
 				out.inForce = append(out.inForce, a)
 			case reports.Former:
 				out.former = append(out.former, a)
 			}
+			next++
 		}
 		all = all[n:]
 	}
@@ -174,7 +181,7 @@ func reachOf(s *Snapshot, states map[string]reports.State) map[holding]reports.R
 	}
 	out := make(map[holding]reports.Reach, len(attempts))
 	for h, all := range attempts {
-		out[h] = reports.ReachOf(all)
+		out[h] = reports.ReachOf(reports.DistinctAttempts(all))
 	}
 	return out
 }
