@@ -37,6 +37,10 @@ var shown = []string{
 	"controller/state.go older: CreationTimestamp",
 	"controller/taken.go unknown: Since", // the time between two reports of one node
 	"controller/taken.go replaceTaken: Since",
+	"controller/packed_slice.go trimSlice: Since", // only stored for these two
+	"controller/packed_slice.go trimSlice: UnixMicro",
+	"controller/packed_slice.go unpack: Since",
+	"controller/packed_slice.go unpack: UnixMicro",
 	"controller/leased_condition.go leasedCondition: UTC", // when a lease ends, in a message
 	"controller/leased_condition.go leasedCondition: Format",
 	"controller/leases.go stamp: Truncate",        // for the next leader; a jump only shifts releases and the next decline
