@@ -10,8 +10,8 @@ bench: build images-host ## run benchmarks of pure packages, and of many Service
 # How often `make bench-l2` and `make bench-bgp` have each fault happen, and with how many nodes the former does.
 ROUNDS ?= 20
 NODES ?= 3,30
-# Which faults and programs `make bench-l2` measures, such as '(link-cut|busy-cores)/Herald', or which programs
-# `make bench-reboots` does. Empty for all.
+# Which faults and programs `make bench-l2` measures, such as '(link-cut|busy-cores)/Herald', which programs
+# `make bench-reboots` does, or which clusters `make bench-scale` does, such as 'BGP-AllNodes-.*x10\b' or 'failover'. Empty for all.
 CASES ?=
 # For how long `make bench-l2`, `make bench-bgp` and `make test-long` keep every core busy.
 BUSY ?= 10m
@@ -31,6 +31,14 @@ bench-bgp: build ## measure the effect of failures with BGP, compared with FRR (
 bench-steering: build ## measure what steering costs in new connections per second (root; five minutes)
 	@mkdir -p dist
 	$(GO) test -run '^$$' -bench '^BenchmarkSteering$$' -benchtime 1x -timeout 1h ./e2etest/bench -rounds 50 | tee dist/bench-steering.txt
+
+# Further flags of `make bench-scale`, such as '-sizes 300x10,3000x10'. See e2etest/scale/main_test.go.
+SCALE ?=
+
+.PHONY: bench-scale
+bench-scale: build ## measure what events cost among up to 10,000 Services on 100 nodes (root; 15 minutes)
+	@mkdir -p dist
+	$(GO) test -run '^$$' -bench '^BenchmarkScale$$/$(CASES)' -benchtime 1x -timeout 2h ./e2etest/scale $(SCALE) | tee dist/bench-scale.txt
 
 .PHONY: bench-dns
 bench-dns: build ## measure what steering costs in DNS queries per second, and in lost ones (root; three minutes)

@@ -146,6 +146,19 @@ func (s *Server) Create(resource string, obj any) error {
 	})
 }
 
+// Put creates or replaces an object without checking or copying its content. Objects can therefore share large values, also as
+// json.RawMessage. Put completes the object's metadata, which must exist.
+func (s *Server) Put(ref Ref, obj Object) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	kind, _ := s.kind(ref.Resource)
+	obj["kind"], obj["apiVersion"] = kind.Kind, kind.groupVersion()
+	meta := obj["metadata"].(Object)
+	meta["name"], meta["namespace"], meta["uid"] = ref.Name, ref.Namespace, "uid-"+ref.key()
+	meta["resourceVersion"] = strconv.FormatInt(s.version+1, 10)
+	s.put(ref, obj)
+}
+
 // Edit updates an object or its status. The function edit may modify the copy that it gets.
 func (s *Server) Edit(ref Ref, edit func(Object) (Object, error)) error {
 	return s.locked(func() (int, any) { return s.update(request{Ref: ref}, edit) })

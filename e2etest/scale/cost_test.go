@@ -1,0 +1,91 @@
+package scale
+
+import (
+	"slices"
+	"time"
+)
+
+// cost is what the real programs have used in some time.
+type cost struct {
+	took    time.Duration
+	cpu     [programs]time.Duration
+	written [programs]int64 // bytes of objects in the API server
+}
+
+var epoch = time.Now()
+
+// used returns the cost so far.
+func (c *cluster) used() (total cost) {
+	total.took = time.Since(epoch)
+	for i, p := range c.programs {
+		if p != nil {
+			var err error
+			total.cpu[i], err = p.cpuTime()
+			check(c.B, err)
+		}
+		total.written[i] = c.written[i].Load()
+	}
+	return total
+}
+
+func (x cost) since(before cost) cost {
+	x.took -= before.took
+	for i := range programs {
+		x.cpu[i] -= before.cpu[i]
+		x.written[i] -= before.written[i]
+	}
+	return x
+}
+
+// beyond returns a cost without the CPU time that idle programs use in the same time.
+func (x cost) beyond(idle cost) cost {
+	for i := range programs {
+		x.cpu[i] = max(0, x.cpu[i]-time.Duration(float64(idle.cpu[i])*x.took.Seconds()/idle.took.Seconds()))
+	}
+	return x
+}
+
+// typical returns the median of each figure. Unlike the mean, it ignores what a timer or a collection of garbage adds to one event.
+func typical(costs []cost) (out cost) {
+	out.took = median(costs, func(c cost) time.Duration { return c.took })
+	for i := range programs {
+		out.cpu[i] = median(costs, func(c cost) time.Duration { return c.cpu[i] })
+		out.written[i] = median(costs, func(c cost) int64 { return c.written[i] })
+	}
+	return out
+}
+
+// median returns the mean of the two in the middle if the number is even.
+func median[T ~int64](costs []cost, figure func(cost) T) T {
+	var all []T
+	for _, c := range costs {
+		all = append(all, figure(c))
+	}
+	slices.Sort(all)
+	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
+}
+
+// during returns the cost of waiting.
+func (c *cluster) during(d time.Duration) cost {
+	before := c.used()
+	time.Sleep(d)
+	return c.used().since(before)
+}
+
+// awaitQuiet returns after the programs have written nothing for some time, and have used little CPU time.
+func (c *cluster) awaitQuiet(d time.Duration) {
+	const steps = 4
+	deadline := time.Now().Add(patience)
+	for quiet := 0; quiet < steps; {
+		last := c.during(d / steps)
+		if quiet++; last.written != [programs]int64{} || slices.Max(last.cpu[:]) > d/10 {
+			quiet = 0
+		}
+		if time.Now().After(deadline) {
+			c.Fatalf("the programs do not come to rest: %+v", last)
+		}
+	}
+}
+
+// settle waits until the effects of a large change are over. Speakers rest for a second or more between two reports.
+func (c *cluster) settle() { c.awaitQuiet(2 * time.Second) }
