@@ -94,9 +94,10 @@ func (c *apiClient) update() {
 	}
 }
 
-func (c *apiClient) Record(kube.Event)                          {}
-func (c *apiClient) SetStatus(types.UID, v1beta1.SpeakerStatus) {}
-func (c *apiClient) SetAttempts([]v1beta1.Attempt)              {}
+func (c *apiClient) Record(kube.Event)                               {}
+func (c *apiClient) SetStatus(types.UID, v1beta1.SpeakerStatus)      {}
+func (c *apiClient) ChangeAttempts(map[netip.Addr][]v1beta1.Attempt) {}
+func (c *apiClient) SetAttempts([]v1beta1.Attempt)                   {}
 
 // SetAnnouncements stores the node's addresses for its next speaker.
 func (c *apiClient) SetAnnouncements(changed map[netip.Addr][]v1beta1.Announcement) {

@@ -28,7 +28,7 @@ const (
 // removed is the reason that routers receive when their peer is removed.
 const removed = "the peer is removed from the configuration"
 
-// Leave ends all sessions. Later calls of Set have no effect. If the node is drained, routers have drainDelay to
+// Leave ends all sessions. Later calls of Set and Change have no effect. If the node is drained, routers have drainDelay to
 // switch to other nodes before the routes are withdrawn. It ends early when ctx is done. Sessions reports the progress.
 func (s *Speaker) Leave(ctx context.Context, d Departure, drainDelay time.Duration) {
 	s.mu.Lock()

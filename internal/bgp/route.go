@@ -1,6 +1,7 @@
 package bgp
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -46,14 +47,27 @@ type pathChange struct {
 	to     *advertisement // nil withdraws the prefix
 }
 
-// set replaces all routes, and returns the changed paths, sorted by prefix. Advertisements that are no longer used are
-// kept until removeUnused is called: GoBGP needs their policies to withdraw a path.
+// set replaces all routes, and returns the changed paths like change.
 func (t *table) set(all map[netip.Prefix][]Route) []pathChange {
-	var changes []pathChange
-	replace := func(prefix netip.Prefix, ad *advertisement) {
+	changed := make(map[netip.Prefix][]Route, len(all))
+	for prefix := range t.byPrefix {
+		changed[prefix] = nil
+	}
+	maps.Copy(changed, all)
+	return t.change(changed)
+}
+
+// change replaces the routes of some prefixes, and returns the changed paths, sorted by prefix. Advertisements that are no longer
+// used are kept until removeUnused is called: GoBGP needs their policies to withdraw a path.
+func (t *table) change(changed map[netip.Prefix][]Route) (changes []pathChange) {
+	for prefix, routes := range changed {
+		var ad *advertisement
+		if len(routes) > 0 {
+			ad = t.advertisement(routes)
+		}
 		old := t.byPrefix[prefix]
 		if ad == old {
-			return
+			continue
 		}
 		if old != nil {
 			old.count(prefix, -1)
@@ -65,16 +79,6 @@ func (t *table) set(all map[netip.Prefix][]Route) []pathChange {
 			delete(t.byPrefix, prefix)
 		}
 		changes = append(changes, pathChange{prefix, ad})
-	}
-	for prefix := range t.byPrefix {
-		if len(all[prefix]) == 0 {
-			replace(prefix, nil)
-		}
-	}
-	for prefix, routes := range all {
-		if len(routes) > 0 {
-			replace(prefix, t.advertisement(routes))
-		}
 	}
 	slices.SortFunc(changes, comparePrefixes)
 	return changes
@@ -97,7 +101,7 @@ func (t *table) drain() []pathChange {
 	for prefix, ad := range t.byPrefix {
 		all[prefix] = ad.routes
 	}
-	return t.set(all)
+	return t.change(all)
 }
 
 // advertisement returns the advertisement with these routes. It adds a missing one.

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"reflect"
 	"testing"
+
+	"heraldlb.io/herald/api/v1beta1"
 )
 
 // Otherwise, routers would not receive a change of the field.
@@ -43,4 +45,18 @@ func TestAChangeOfAnyFieldOfARouteChangesThePath(t *testing.T) {
 	var route Route
 	set(route)
 	each(reflect.ValueOf(&route).Elem(), "Route", &route)
+}
+
+func TestChangeKeepsOtherPrefixes(t *testing.T) {
+	routes := &table{byPrefix: map[netip.Prefix]*advertisement{}}
+	routes.set(toAll("203.0.113.1/32", "203.0.113.2/32"))
+	changed := toAll("203.0.113.3/32")
+	changed[netip.MustParsePrefix("203.0.113.1/32")] = nil
+	changes := routes.change(changed)
+	if len(changes) != 2 || changes[0].to != nil || changes[1].to == nil {
+		t.Errorf("the changes are %v, want the withdrawal of the first prefix, and the third", changes)
+	}
+	if n := routes.countFor("tor", []v1beta1.IPFamily{v1beta1.IPv4}); n != 2 {
+		t.Errorf("%d prefixes are sent, want 2", n)
+	}
 }

@@ -117,3 +117,12 @@ func (s *Speaker) Set(peers []Peer, routes map[netip.Prefix][]Route) {
 	}
 	s.reconcile(s.table.set(routes))
 }
+
+// Change replaces the routes of some prefixes, and withdraws those without routes. It keeps the peers of the last call of Set.
+func (s *Speaker) Change(routes map[netip.Prefix][]Route) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.left {
+		s.reconcile(s.table.change(routes))
+	}
+}

@@ -26,8 +26,7 @@ const (
 // nodeReport is what the slices of a node are to say. It decides which changes are worth a write.
 type nodeReport struct {
 	*sliceSet
-	byAddress map[netip.Addr][]entryKey // the announcements
-	attempts  map[entryKey]bool
+	announced, tried map[netip.Addr][]entryKey // the announcements and the attempts
 
 	waiting map[entryKey]*v1beta1.Announcement // with other peers; nil for one of the former process that is to be removed
 	until   time.Time                          // the end of their wait; zero if there are none
@@ -37,7 +36,7 @@ type nodeReport struct {
 // if their addresses are in first. Those by BGP can also stay until routesEnd, unless that is zero.
 func newNodeReport(stored map[int]*v1beta1.AnnouncementSlice, first map[netip.Addr][]v1beta1.Announcement, routesEnd time.Time) *nodeReport {
 	r := &nodeReport{
-		sliceSet: newSliceSet(), byAddress: map[netip.Addr][]entryKey{}, attempts: map[entryKey]bool{},
+		sliceSet: newSliceSet(), announced: map[netip.Addr][]entryKey{}, tried: map[netip.Addr][]entryKey{},
 		waiting: map[entryKey]*v1beta1.Announcement{},
 	}
 	for number, s := range stored {
@@ -46,13 +45,13 @@ func newNodeReport(stored map[int]*v1beta1.AnnouncementSlice, first map[netip.Ad
 	for key := range r.where {
 		switch addr, _ := netip.ParseAddr(key.address); {
 		case key.kind == attemptKind:
-			r.attempts[key] = true
+			r.tried[addr] = append(r.tried[addr], key)
 		case key.protocol == v1beta1.ProtocolBGP && !routesEnd.IsZero():
 			r.wait(key, nil, routesEnd)
 		case len(first[addr]) == 0:
 			r.remove(key)
 		default:
-			r.byAddress[addr] = append(r.byAddress[addr], key)
+			r.announced[addr] = append(r.announced[addr], key)
 		}
 	}
 	return r
@@ -66,10 +65,7 @@ func (r *nodeReport) setAnnouncements(changed map[netip.Addr][]v1beta1.Announcem
 			keys = append(keys, entry{announcement: &a}.key())
 			r.announce(a, now)
 		}
-		r.removeOthers(r.byAddress[addr], keys)
-		if delete(r.byAddress, addr); len(keys) > 0 {
-			r.byAddress[addr] = keys
-		}
+		r.replaceKeys(r.announced, addr, keys)
 	}
 	if r.until.IsZero() || len(r.waiting) > manyPrefixes && now.Before(r.until) {
 		return
@@ -84,8 +80,12 @@ func (r *nodeReport) setAnnouncements(changed map[netip.Addr][]v1beta1.Announcem
 	r.waiting, r.until = map[entryKey]*v1beta1.Announcement{}, time.Time{}
 }
 
-// removeOthers removes the announcements of an address that are not kept. Hundreds of Services can share an address.
-func (r *nodeReport) removeOthers(before, kept []entryKey) {
+// replaceKeys sets the entries of an address in an index, and removes those that it had before. Hundreds of Services can share it.
+func (r *nodeReport) replaceKeys(index map[netip.Addr][]entryKey, addr netip.Addr, kept []entryKey) {
+	before := index[addr]
+	if index[addr] = kept; len(kept) == 0 {
+		delete(index, addr)
+	}
 	isKept := make(map[entryKey]bool, len(kept))
 	for _, key := range kept {
 		isKept[key] = true
@@ -131,23 +131,26 @@ func (r *nodeReport) wait(key entryKey, next *v1beta1.Announcement, until time.T
 	}
 }
 
-// setAttempts replaces all attempts. One without a Result keeps the last one. If only Since is new, as after a restart, the old stays.
-func (r *nodeReport) setAttempts(all []v1beta1.Attempt) {
-	before := r.attempts
-	r.attempts = make(map[entryKey]bool, len(all))
-	for _, a := range all {
-		key := entry{attempt: &a}.key()
-		r.attempts[key] = true
-		if old := r.get(key).attempt; a.Result != "" && (old == nil || !sameResult(*old, a)) {
-			changed := a // only now on the heap
-			changed.Since = microTime(a.Since.Time)
-			r.put(entry{attempt: &changed})
+// setAttempts replaces the attempts at some addresses, or all. One without a Result keeps the last one. If only Since is new, as
+// after a restart, the old one stays.
+func (r *nodeReport) setAttempts(changed map[netip.Addr][]v1beta1.Attempt, all bool) {
+	if all {
+		for addr := range r.tried {
+			if len(changed[addr]) == 0 {
+				r.replaceKeys(r.tried, addr, nil)
+			}
 		}
 	}
-	for key := range before {
-		if !r.attempts[key] {
-			r.remove(key)
+	for addr, attempts := range changed {
+		var keys []entryKey
+		for _, a := range attempts {
+			e := entry{attempt: &a}
+			keys, a.Since = append(keys, e.key()), microTime(a.Since.Time)
+			if old := r.get(e.key()).attempt; a.Result != "" && (old == nil || !sameResult(*old, a)) {
+				r.put(e)
+			}
 		}
+		r.replaceKeys(r.tried, addr, keys)
 	}
 }
 

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -59,8 +60,9 @@ type Reporter struct {
 	uid      types.UID              // of the Node, which owns the objects
 	status   *v1beta1.SpeakerStatus // nil until SetStatus is called
 	pending  map[netip.Addr][]v1beta1.Announcement
-	complete bool              // SetAnnouncements was called
-	tried    []v1beta1.Attempt // see SetAttempts; nil if they have not changed since the last round
+	complete bool                             // SetAnnouncements was called
+	tried    map[netip.Addr][]v1beta1.Attempt // changed since the last round
+	triedAll bool                             // they replace all others
 
 	// Used only by the goroutine of Run.
 	lastUrgent  time.Time     // time of the last urgent write
@@ -77,7 +79,7 @@ func NewReporter(c *Client, node string, logger log.Logger, reg prometheus.Regis
 	r := &Reporter{
 		node: node, logger: logger, changed: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
 		soon: reportSoon, rest: reportRest, late: reportLate, timeout: reportTimeout, urgentPause: reportUrgent,
-		pending: map[netip.Addr][]v1beta1.Announcement{},
+		pending: map[netip.Addr][]v1beta1.Announcement{}, tried: map[netip.Addr][]v1beta1.Attempt{},
 	}
 	r.own = newOwnObjects(c, node, reg, r.notify)
 	return r
@@ -125,7 +127,19 @@ func (r *Reporter) SetAnnouncements(changed map[netip.Addr][]v1beta1.Announcemen
 // earlier process.
 func (r *Reporter) SetAttempts(all []v1beta1.Attempt) {
 	r.mu.Lock()
-	r.tried = append([]v1beta1.Attempt{}, all...)
+	r.tried, r.triedAll = map[netip.Addr][]v1beta1.Attempt{}, true
+	for _, a := range all {
+		addr, _ := netip.ParseAddr(a.Address)
+		r.tried[addr] = append(r.tried[addr], a)
+	}
+	r.mu.Unlock()
+	r.notify()
+}
+
+// ChangeAttempts is SetAttempts for some addresses.
+func (r *Reporter) ChangeAttempts(changed map[netip.Addr][]v1beta1.Attempt) {
+	r.mu.Lock()
+	maps.Copy(r.tried, changed)
 	r.mu.Unlock()
 	r.notify()
 }
@@ -353,8 +367,8 @@ func (r *Reporter) numberOf(name string) (int, bool) {
 // updateWanted updates the desired content of the slices. The first call starts with the stored ones.
 func (r *Reporter) updateWanted(stored map[int]*v1beta1.AnnouncementSlice) {
 	r.mu.Lock()
-	pending, tried := r.pending, r.tried
-	r.pending, r.tried = map[netip.Addr][]v1beta1.Announcement{}, nil
+	pending, tried, triedAll := r.pending, r.tried, r.triedAll
+	r.pending, r.tried, r.triedAll = map[netip.Addr][]v1beta1.Announcement{}, map[netip.Addr][]v1beta1.Attempt{}, false
 	r.mu.Unlock()
 	if r.wanted == nil {
 		r.wanted = newNodeReport(stored, pending, r.routesEnd)
@@ -363,9 +377,7 @@ func (r *Reporter) updateWanted(stored map[int]*v1beta1.AnnouncementSlice) {
 		r.wanted.numbered(number) // also one that is not wanted, so that it is deleted
 	}
 	r.wanted.setAnnouncements(pending, time.Now())
-	if tried != nil {
-		r.wanted.setAttempts(tried)
-	}
+	r.wanted.setAttempts(tried, triedAll)
 	r.wanted.arrange()
 	if !r.wanted.until.IsZero() {
 		r.notifyAt(r.wanted.until)

@@ -77,7 +77,27 @@ func (r *Responder) Set(interfaces []string, addrs map[netip.Addr]struct{}) {
 			changed = filter.Add(a) || changed
 		}
 	}
-	if changed {
+	r.updateListeners(interfaces, changed)
+}
+
+// Change is Set for some addresses: it adds those that are true, and removes the others.
+func (r *Responder) Change(interfaces []string, addrs map[netip.Addr]bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	changed := false
+	for a, answered := range addrs {
+		if filter := r.addrs[familyOf(a)]; answered {
+			changed = filter.Add(a) || changed
+		} else {
+			changed = filter.Remove(a) || changed
+		}
+	}
+	r.updateListeners(interfaces, changed)
+}
+
+// updateListeners listens on the interfaces while there are addresses. Called with the lock held.
+func (r *Responder) updateListeners(interfaces []string, filterChanged bool) {
+	if filterChanged {
 		for _, l := range r.listeners {
 			if l.socket != nil && r.filter(l.socket) != nil {
 				l.socket.Close() // its listener opens a new one, or logs why it cannot

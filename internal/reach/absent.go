@@ -33,7 +33,7 @@ func (p *Prober) Stopped() map[string][]netip.Addr {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out, began, failing := map[string][]netip.Addr{}, map[string]time.Time{}, map[netip.Addr]bool{}
-	for k, s := range p.subjects {
+	for k, s := range p.absent {
 		if s.unanswered < toStop {
 			continue
 		}
@@ -41,7 +41,7 @@ func (p *Prober) Stopped() map[string][]netip.Addr {
 			out[s.Absent], began[s.Absent] = nil, s.round
 		}
 	}
-	for k, s := range p.subjects {
+	for k, s := range p.absent {
 		if since, fails := began[s.Absent]; fails && !failing[k.Addr] && s.unanswered == 0 && !s.round.Before(since) {
 			out[s.Absent] = append(out[s.Absent], k.Addr)
 		}

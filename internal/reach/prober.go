@@ -70,6 +70,8 @@ type Prober struct {
 
 	mu       sync.Mutex
 	subjects map[Key]*subject
+	absent   map[Key]*subject // those of them whose owner is absent
+	news     map[Key]struct{} // see TakeChanged
 	askPause time.Duration
 	asked    time.Time // when the last request was sent to all hosts
 
@@ -90,18 +92,23 @@ const routerTTL = 30 * time.Second
 // NewProber returns a Prober that tries nothing yet.
 func NewProber(n Network, logger log.Logger) *Prober {
 	return &Prober{network: n, logger: logger, changed: make(chan struct{}, 1), wake: make(chan struct{}, 1),
-		subjects: map[Key]*subject{}, routers: map[netip.Addr]router{}}
+		subjects: map[Key]*subject{}, absent: map[Key]*subject{}, news: map[Key]struct{}{}, routers: map[netip.Addr]router{}}
 }
 
-// Changed receives a value when Reports or Stopped may return something new.
+// Changed receives a value when TakeChanged or Stopped may return something new.
 func (p *Prober) Changed() <-chan struct{} { return p.changed }
 
-// Set sets everything that this node tries. Each ARP or NDP request goes to all hosts on a link; askPause is the minimum time between two of them.
-func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
+// Change adds or replaces some attempts, and ends others. Each ARP or NDP request goes to all hosts on a link; askPause is the minimum
+// time between two of them.
+func (p *Prober) Change(wish map[Key]Attempt, ended []Key, askPause time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.askPause = askPause
-	maps.DeleteFunc(p.subjects, func(k Key, _ *subject) bool { _, wanted := wish[k]; return !wanted })
+	for _, k := range ended {
+		delete(p.subjects, k)
+		delete(p.absent, k)
+		delete(p.news, k)
+	}
 	now := time.Now()
 	soon := now.Add(settling)
 	for k, a := range wish {
@@ -109,6 +116,9 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 		if s == nil || a.Interface != s.Interface || a.Router != s.Router { // a verdict counts only for its way
 			s = &subject{}
 			p.subjects[k] = s
+		}
+		if delete(p.absent, k); a.Absent != "" {
+			p.absent[k] = s
 		}
 		if a.Request != "" && a.Request != s.Request {
 			*s = subject{Attempt: a}
@@ -129,17 +139,23 @@ func (p *Prober) Set(wish map[Key]Attempt, askPause time.Duration) {
 	idle.Notify(p.wake)
 }
 
-// Reports returns the verdicts on all addresses that were tried often enough.
-func (p *Prober) Reports() map[Key]Report {
+// Report returns the verdict on an address, or the zero Report if it was not tried often enough.
+func (p *Prober) Report(k Key) Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	out := make(map[Key]Report, len(p.subjects))
-	for k, s := range p.subjects {
-		if r := s.report(); r.Verdict != Unknown {
-			out[k] = r
-		}
+	if s := p.subjects[k]; s != nil && s.report().Verdict != Unknown {
+		return s.report()
 	}
-	return out
+	return Report{}
+}
+
+// TakeChanged returns for which keys attempts have changed the Report since the last call.
+func (p *Prober) TakeChanged() []Key {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	keys := slices.Collect(maps.Keys(p.news))
+	p.news = map[Key]struct{}{}
+	return keys
 }
 
 // Run tries the addresses until ctx is done.
@@ -364,6 +380,7 @@ func (p *Prober) update(k Key, of func(*subject) *history, add func(s *subject, 
 	}
 	h, now, before := of(s), time.Now(), s.report()
 	if add(s, now); s.report() != before || s.unanswered == toStop {
+		p.news[k] = struct{}{}
 		idle.Notify(p.changed)
 	}
 	if h == &s.connected && s.inconclusive() && h.contradicted == 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 // BGP is the driver that announces routes; *bgp.Speaker is one.
 type BGP interface {
 	Set(peers []bgp.Peer, routes map[netip.Prefix][]bgp.Route)
+	Change(routes map[netip.Prefix][]bgp.Route)
 	Sessions() []bgp.Session
 	Changed() <-chan struct{}
 	Leave(ctx context.Context, d bgp.Departure, drainDelay time.Duration)
@@ -72,6 +74,7 @@ func (b *bgpPart) update(c *changes) time.Time {
 		return time.Time{}
 	}
 	again := !b.applied || c.Config != nil || c.Nodes != nil || c.Passwords != nil
+	peers := b.published.peers
 	if again {
 		b.updatePeers()
 		var names []string
@@ -86,9 +89,13 @@ func (b *bgpPart) update(c *changes) time.Time {
 		b.routes.SetEntries(b.steeringEntries())
 	}
 	evaluated := b.routes.Pending()
-	if changed := b.routes.Update(time.Now()); again || len(changed) > 0 {
+	switch changed := b.routes.Update(time.Now()); {
+	case !b.applied || again && !reflect.DeepEqual(peers, b.published.peers):
 		b.driver.Set(b.published.peers, b.routes.Routes())
 		b.applied, b.stale, c.moved = true, true, true
+	case again || len(changed) > 0:
+		b.driver.Change(changed)
+		b.stale, c.moved = true, true
 	}
 	if b.stale {
 		b.updateSessions(c)

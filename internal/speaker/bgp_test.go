@@ -61,6 +61,17 @@ func (f *fakeBGP) Set(peers []bgp.Peer, routes map[netip.Prefix][]bgp.Route) {
 	f.told = maps.Clone(routes)
 }
 
+func (f *fakeBGP) Change(changed map[netip.Prefix][]bgp.Route) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.calls++
+	for prefix, routes := range changed {
+		if f.told[prefix] = routes; len(routes) == 0 {
+			delete(f.told, prefix)
+		}
+	}
+}
+
 func (f *fakeBGP) Leave(_ context.Context, d bgp.Departure, _ time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

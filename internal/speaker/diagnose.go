@@ -101,8 +101,8 @@ func (d *diagnosisPart) update(c *changes) time.Time {
 		return again
 	}
 	d.failing[next] = c.now
-	ours := d.arriving()
-	if !slices.ContainsFunc(d.state.Services[next].Held, func(h service.Held) bool { _, is := ours[h.Addr]; return is }) {
+	isOurs := func(h service.Held) bool { return d.arrives(h.Addr, d.state.HasPeer(d.node)) }
+	if !slices.ContainsFunc(d.state.Services[next].Held, isOurs) {
 		return c.now.Add(diagnoseEvery / 10) // another node announces it
 	}
 	d.busy = true

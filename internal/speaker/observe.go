@@ -38,6 +38,7 @@ func (s *silentBGP) Set(peers []bgp.Peer, _ map[netip.Prefix][]bgp.Route) {
 	}
 }
 
+func (s *silentBGP) Change(map[netip.Prefix][]bgp.Route)                 {}
 func (s *silentBGP) Sessions() []bgp.Session                             { return s.sessions }
 func (s *silentBGP) Changed() <-chan struct{}                            { return nil }
 func (s *silentBGP) Leave(context.Context, bgp.Departure, time.Duration) {}

@@ -12,6 +12,7 @@ import (
 // Pings is the driver that answers pings; *ping.Responder is one.
 type Pings interface {
 	Set(interfaces []string, addrs map[netip.Addr]struct{})
+	Change(interfaces []string, addrs map[netip.Addr]bool)
 	// SetHidden sets whether the rules of the steering container keep the pings from the kernel.
 	SetHidden(bool)
 }
@@ -28,6 +29,8 @@ type pingPart struct {
 	driver     Pings    // nil if none are answered
 	interfaces []string // on which pings are answered
 	down       bool     // none are, because the service path is down
+	hasPeer    bool     // so the addresses that are announced by BGP count
+	applied    bool     // the driver has been given all addresses
 }
 
 func (p *pingPart) update(c *changes) time.Time {
@@ -46,9 +49,17 @@ func (p *pingPart) update(c *changes) time.Time {
 			interfaces = append(interfaces, name)
 		}
 	}
-	if down := p.state.Members[p.node].Health.ServicePathDown; c.moved || down != p.down || !slices.Equal(interfaces, p.interfaces) {
-		p.interfaces, p.down = interfaces, down
+	down, hasPeer := p.state.Members[p.node].Health.ServicePathDown, p.state.HasPeer(p.node)
+	switch {
+	case !p.applied || down != p.down || hasPeer != p.hasPeer || !slices.Equal(interfaces, p.interfaces):
+		p.interfaces, p.down, p.hasPeer, p.applied = interfaces, down, hasPeer, true
 		p.driver.Set(interfaces, p.leadToPods())
+	case len(c.announced) > 0 && !down:
+		changed := make(map[netip.Addr]bool, len(c.announced))
+		for addr := range c.announced {
+			changed[addr] = p.arrives(addr, hasPeer)
+		}
+		p.driver.Change(interfaces, changed)
 	}
 	return time.Time{}
 }
@@ -60,6 +71,12 @@ func (s *shared) leadToPods() map[netip.Addr]struct{} {
 		return map[netip.Addr]struct{}{}
 	}
 	return s.arriving()
+}
+
+// arrives reports whether an address is one of arriving. hasPeer says whether this node has a BGP peer.
+func (s *shared) arrives(addr netip.Addr, hasPeer bool) bool {
+	scope, byLayer2 := s.owner.Announced()[addr]
+	return byLayer2 && !scope.IsStandIn() || hasPeer && s.routes.Announces(addr)
 }
 
 // arriving returns the addresses whose traffic this node attracts.

@@ -26,6 +26,17 @@ func (f *fakePings) Set(interfaces []string, addrs map[netip.Addr]struct{}) {
 	f.interfaces, f.answered = interfaces, addrs
 }
 
+func (f *fakePings) Change(interfaces []string, addrs map[netip.Addr]bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.interfaces = interfaces
+	for addr, answered := range addrs {
+		if f.answered[addr] = struct{}{}; !answered {
+			delete(f.answered, addr)
+		}
+	}
+}
+
 func (*fakePings) SetHidden(bool) {}
 
 func (f *fakePings) String() string {

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,8 +19,9 @@ import (
 
 // Reach is the driver that tries addresses of other nodes as a client would; *reach.Prober is one.
 type Reach interface {
-	Set(wish map[reach.Key]reach.Attempt, askPause time.Duration)
-	Reports() map[reach.Key]reach.Report
+	Change(wish map[reach.Key]reach.Attempt, ended []reach.Key, askPause time.Duration)
+	Report(reach.Key) reach.Report
+	TakeChanged() []reach.Key
 	Stopped() map[string][]netip.Addr
 	Changed() <-chan struct{}
 }
@@ -37,12 +37,18 @@ type reachPart struct {
 	driver Reach // nil if nothing is tried
 	stale  bool  // the driver may have new reports
 
-	paths   map[string][]path // by owner, in the order of its interfaces
-	routed  map[string]bool   // groups of addresses that this node tries through a router
-	request test
-	wish    map[reach.Key]reach.Attempt
-	number  map[netip.Addr]int // of the attempts in wish
-	served  []string           // see network.Health.Reached
+	paths    map[string][]path // by owner, in the order of its interfaces
+	routed   map[string]bool   // groups of addresses that this node tries through a router
+	request  test
+	wish     map[netip.Addr][]attempt // what the driver tries for Services; nil until the first update
+	newcomer []attempt                // what it tries for nodes, see newcomers
+	served   []string                 // see network.Health.Reached
+}
+
+// attempt is how an address is tried for a Service.
+type attempt struct {
+	key reach.Key
+	how reach.Attempt
 }
 
 // test is a request of a user to try addresses, see [owner.AnnotationTest].
@@ -101,64 +107,77 @@ func (r *reachPart) update(c *changes) time.Time {
 		return time.Time{}
 	}
 	maps.Copy(c.announced, c.onNodes) // no part follows
-	addrs := slices.Collect(maps.Keys(c.announced))
 	all := r.updateRequest(c.Nodes, c.now) || r.wish == nil || c.sessions
-	r.stale = r.stale || all // a request is also answered with what cannot be tried
 	if c.ring || c.Nodes != nil || c.Config != nil || c.links || all {
 		all = r.updatePaths() || all || c.Nodes != nil && len(r.state.OnNodes) > 0
 	}
+	addrs := slices.Collect(maps.Keys(c.announced))
 	if all {
-		addrs = slices.AppendSeq(slices.Collect(maps.Keys(r.state.Holders)), maps.Keys(r.state.OnNodes))
+		addrs = r.allAddresses()
 	}
-	next := map[reach.Key]reach.Attempt{}
-	for _, addr := range addrs {
-		r.attempts(addr, next)
-	}
-	sameNumber := len(next) == r.numberAt(c.announced)
-	r.newcomers(next)
-	if all {
-		r.setWish(next)
-	} else if !sameNumber || !r.hasAll(next) { // else the step costs nothing for the other addresses
-		wish := maps.Clone(r.wish)
-		maps.DeleteFunc(wish, func(key reach.Key, _ reach.Attempt) bool { _, again := c.announced[key.Addr]; return again })
-		maps.Copy(wish, next)
-		r.setWish(wish)
-	}
-	if r.stale && r.reporter != nil {
-		r.reporter.SetAttempts(r.results())
+	changed := r.updateWish(addrs)
+	if r.stale {
+		for _, key := range r.driver.TakeChanged() {
+			changed = append(changed, key.Addr)
+		}
 	}
 	r.stale = false
+	switch {
+	case r.reporter == nil:
+	case all:
+		r.reporter.SetAttempts(slices.Concat(slices.Collect(maps.Values(r.results(addrs)))...))
+	case len(changed) > 0:
+		r.reporter.ChangeAttempts(r.results(changed))
+	}
 	return r.request.until
 }
 
-// numberAt returns how many attempts the driver has for some addresses.
-func (r *reachPart) numberAt(addrs map[netip.Addr]struct{}) (n int) {
-	for addr := range addrs {
-		n += r.number[addr]
-	}
-	return n
-}
-
-// hasAll reports whether the driver has these attempts already.
-func (r *reachPart) hasAll(attempts map[reach.Key]reach.Attempt) bool {
-	for key, a := range attempts {
-		if r.wish[key] != a {
-			return false
+// allAddresses returns the addresses that this node tries, or may have to.
+func (r *reachPart) allAddresses() []netip.Addr {
+	addrs := slices.AppendSeq(slices.Collect(maps.Keys(r.state.Holders)), maps.Keys(r.state.OnNodes))
+	for addr := range r.wish {
+		if len(r.state.Holders[addr])+len(r.state.OnNodes[addr]) == 0 {
+			addrs = append(addrs, addr)
 		}
 	}
-	return true
+	return addrs
 }
 
-// setWish replaces all attempts of the driver.
-func (r *reachPart) setWish(wish map[reach.Key]reach.Attempt) {
-	if r.wish != nil && maps.Equal(r.wish, wish) {
-		return
+// updateWish updates the attempts at some addresses, and those for newcomers. It returns the addresses whose report may change.
+func (r *reachPart) updateWish(addrs []netip.Addr) (changed []netip.Addr) {
+	if r.wish == nil {
+		r.wish = map[netip.Addr][]attempt{}
 	}
-	r.wish, r.number, r.stale = wish, map[netip.Addr]int{}, true
-	for key := range wish {
-		r.number[key.Addr]++
+	begun, ended := map[reach.Key]reach.Attempt{}, []reach.Key(nil)
+	differ := func(before, next []attempt) bool {
+		if slices.Equal(before, next) {
+			return false
+		}
+		for _, a := range next {
+			begun[a.key] = a.how
+		}
+		for _, a := range before {
+			if _, stays := begun[a.key]; !stays {
+				ended = append(ended, a.key)
+			}
+		}
+		return true
 	}
-	r.driver.Set(wish, max(minAskPause, time.Duration(len(r.state.Members))*askShare))
+	for _, addr := range addrs {
+		next := r.attempts(addr)
+		if differ(r.wish[addr], next) || r.request.addrs[addr] { // a request is also answered with what cannot be tried
+			changed = append(changed, addr)
+		}
+		if r.wish[addr] = next; len(next) == 0 {
+			delete(r.wish, addr)
+		}
+	}
+	before := r.newcomer
+	r.newcomer = r.newcomers()
+	if differ(before, r.newcomer); len(begun)+len(ended) > 0 {
+		r.driver.Change(begun, ended, max(minAskPause, time.Duration(len(r.state.Members))*askShare))
+	}
+	return changed
 }
 
 const (
@@ -168,10 +187,9 @@ const (
 	askShare = 200 * time.Millisecond
 )
 
-// newcomers adds an address of each node that has just started, and that other nodes are to reach before it takes part. It is tried there although
+// newcomers returns attempts at an address of each node that has just started, and that other nodes are to reach before it takes part. It is tried there although
 // another node announces it. Such attempts have no Service in the API.
-func (r *reachPart) newcomers(wish map[reach.Key]reach.Attempt) {
-	reports := sync.OnceValue(r.driver.Reports)
+func (r *reachPart) newcomers() (wish []attempt) {
 	r.served = nil
 	for _, name := range slices.Sorted(maps.Keys(r.paths)) {
 		health := r.state.Members[name].Health
@@ -186,11 +204,12 @@ func (r *reachPart) newcomers(wish map[reach.Key]reach.Attempt) {
 		}
 		key := reach.Key{Service: types.NamespacedName{Name: name}, Addr: addr}
 		source := p.own.Address(addr.Is4())
-		wish[key] = reach.Attempt{Interface: p.own.Name, Source: source, Via: p.theirs.MAC, Ports: ports}
-		if reports()[key].Verdict == v1beta1.ResultReached {
+		wish = append(wish, attempt{key, reach.Attempt{Interface: p.own.Name, Source: source, Via: p.theirs.MAC, Ports: ports}})
+		if r.driver.Report(key).Verdict == v1beta1.ResultReached {
 			r.served = append(r.served, name)
 		}
 	}
+	return wish
 }
 
 // servedBy returns an address with a TCP port that a node serves if packets reach it.
@@ -217,15 +236,15 @@ func (r *reachPart) portsOf(key types.NamespacedName, source netip.Addr) reach.P
 	return reach.PortsOf(svc.PortsFor(source), len(svc.Ports))
 }
 
-// attempts adds how this node tries an address for each of its Services.
-func (r *reachPart) attempts(addr netip.Addr, wish map[reach.Key]reach.Attempt) {
+// attempts returns how this node tries an address for each of its Services.
+func (r *reachPart) attempts(addr netip.Addr) (wish []attempt) {
 	requested := r.request.addrs[addr]
 	if !requested && !r.mayWitness(addr) {
-		return
+		return nil
 	}
 	w, skipped := r.wayTo(addr)
 	if skipped != "" || !w.witness && !requested {
-		return
+		return nil
 	}
 	if requested {
 		w.Request = r.request.id
@@ -234,9 +253,10 @@ func (r *reachPart) attempts(addr netip.Addr, wish map[reach.Key]reach.Attempt) 
 		a := w.Attempt
 		a.Expected = a.Absent != "" && r.state.Services[key].Checks == cluster.ChecksPass
 		if a.Ports = r.portsOf(key, a.Source); a.Ports.Any() || a.Ask {
-			wish[reach.Key{Service: key, Addr: addr}] = a
+			wish = append(wish, attempt{reach.Key{Service: key, Addr: addr}, a})
 		}
 	}
+	return wish
 }
 
 // whySkipped returns why this node does not try an address for a Service, although a user asks for it.
@@ -251,20 +271,27 @@ func (r *reachPart) whySkipped(key reach.Key) v1beta1.AttemptReason {
 	return v1beta1.AttemptNoPort
 }
 
-// results returns all attempts for the API. Those without a verdict yet have no Result.
-func (r *reachPart) results() (out []v1beta1.Attempt) {
-	reports := r.driver.Reports()
-	for key, a := range r.wish {
-		if key.Service.Namespace != "" { // else see newcomers
-			out = append(out, reportedAttempt(key, a, reports[key]))
-		}
+// results returns the attempts at some addresses for the API. Those without a verdict yet have no Result.
+func (r *reachPart) results(addrs []netip.Addr) map[netip.Addr][]v1beta1.Attempt {
+	out := map[netip.Addr][]v1beta1.Attempt{}
+	for _, addr := range addrs {
+		out[addr] = r.resultsAt(addr)
 	}
-	for addr := range r.request.addrs {
-		for _, service := range slices.Concat(r.state.Holders[addr], r.state.OnNodes[addr]) {
-			if key := (reach.Key{Service: service, Addr: addr}); r.wish[key] == (reach.Attempt{}) {
-				skipped := reach.Report{Verdict: v1beta1.ResultSkipped, Reason: r.whySkipped(key)}
-				out = append(out, reportedAttempt(key, reach.Attempt{Request: r.request.id}, skipped))
-			}
+	return out
+}
+
+func (r *reachPart) resultsAt(addr netip.Addr) (out []v1beta1.Attempt) {
+	for _, a := range r.wish[addr] {
+		out = append(out, reportedAttempt(a.key, a.how, r.driver.Report(a.key)))
+	}
+	if !r.request.addrs[addr] {
+		return out
+	}
+	for _, service := range slices.Concat(r.state.Holders[addr], r.state.OnNodes[addr]) {
+		key := reach.Key{Service: service, Addr: addr}
+		if !slices.ContainsFunc(r.wish[addr], func(a attempt) bool { return a.key == key }) {
+			skipped := reach.Report{Verdict: v1beta1.ResultSkipped, Reason: r.whySkipped(key)}
+			out = append(out, reportedAttempt(key, reach.Attempt{Request: r.request.id}, skipped))
 		}
 	}
 	return out

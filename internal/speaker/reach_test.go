@@ -25,26 +25,39 @@ import (
 type fakeReach struct {
 	mu      sync.Mutex
 	wish    map[reach.Key]reach.Attempt
+	news    []reach.Key
 	answers bool // each address does
 	changed chan struct{}
 }
 
-func (f *fakeReach) Set(wish map[reach.Key]reach.Attempt, _ time.Duration) {
+func (f *fakeReach) Change(wish map[reach.Key]reach.Attempt, ended []reach.Key, _ time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.wish = wish
+	if f.wish == nil {
+		f.wish = map[reach.Key]reach.Attempt{}
+	}
+	for _, key := range ended {
+		delete(f.wish, key)
+	}
+	for key, a := range wish {
+		f.wish[key], f.news = a, append(f.news, key)
+	}
 }
 
-func (f *fakeReach) Reports() map[reach.Key]reach.Report {
+func (f *fakeReach) Report(key reach.Key) reach.Report {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := map[reach.Key]reach.Report{}
-	for key := range f.wish {
-		if f.answers {
-			out[key] = reach.Report{Verdict: v1beta1.ResultReached}
-		}
+	if _, tried := f.wish[key]; tried && f.answers {
+		return reach.Report{Verdict: v1beta1.ResultReached}
 	}
-	return out
+	return reach.Report{}
+}
+
+func (f *fakeReach) TakeChanged() (news []reach.Key) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	news, f.news = f.news, nil
+	return news
 }
 
 func (f *fakeReach) Stopped() map[string][]netip.Addr { return nil }
@@ -96,7 +109,8 @@ func TestAddressesOfOtherNodesAreTried(t *testing.T) {
 		if got, want := driver.tries(), strings.Join([]string{"dns:0" + n2, "internal:0" + n2, "open:80" + n2, "web:80" + n2}, ", "); got != want {
 			t.Errorf("n1 tries %s, want %s", got, want)
 		}
-		for _, a := range partOf[*reachPart](w.loop).results() {
+		part := partOf[*reachPart](w.loop)
+		for _, a := range slices.Concat(slices.Collect(maps.Values(part.results(part.allAddresses())))...) {
 			if a.Subnet != "192.0.2.0/24" || a.Router != "" {
 				t.Errorf("n1 reports another way: %+v", a)
 			}

@@ -20,6 +20,7 @@ type Reporter interface {
 	SetStatus(node types.UID, status v1beta1.SpeakerStatus)
 	SetAnnouncements(changed map[netip.Addr][]v1beta1.Announcement)
 	SetAttempts([]v1beta1.Attempt)
+	ChangeAttempts(changed map[netip.Addr][]v1beta1.Attempt)
 }
 
 // ReportTo makes the loop report its status and announcements. It must be called before Run.

@@ -44,7 +44,8 @@ func (r *shownReport) SetStatus(node types.UID, s v1beta1.SpeakerStatus) {
 	r.steps++
 }
 
-func (r *shownReport) SetAttempts([]v1beta1.Attempt) {}
+func (r *shownReport) ChangeAttempts(map[netip.Addr][]v1beta1.Attempt) {}
+func (r *shownReport) SetAttempts([]v1beta1.Attempt)                   {}
 
 func (r *shownReport) SetAnnouncements(changed map[netip.Addr][]v1beta1.Announcement) {
 	r.mu.Lock()

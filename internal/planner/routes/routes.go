@@ -147,7 +147,9 @@ func (r *Planner) Update(now time.Time) map[netip.Prefix][]network.Route {
 		r.announce(addr, r.prefixesOf(addr, now), dirty)
 		r.updateYields(addr)
 	}
-	clear(r.pending)
+	if len(r.pending) > 0 {
+		r.pending = map[netip.Addr]struct{}{} // a map that was once large stays slow to walk and to clear
+	}
 	if r.allPrefixes {
 		for prefix := range r.prefixes {
 			dirty[prefix] = struct{}{}
@@ -190,14 +192,14 @@ func (r *Planner) announce(addr netip.Addr, as map[netip.Prefix][]int, dirty map
 		}
 		r.prefixes[prefix][addr] = struct{}{}
 	}
+	if (len(before) > 0) != (len(as) > 0) {
+		r.unreported[addr] = struct{}{} // the route of an aggregate may stay the same
+	}
 	if len(as) > 0 {
 		r.announced[addr] = as
-		return
+	} else {
+		delete(r.announced, addr)
 	}
-	if len(before) > 0 {
-		r.unreported[addr] = struct{}{}
-	}
-	delete(r.announced, addr)
 }
 
 // prefixesOf returns as which prefixes this node announces an address, each with the indices of its advertisements. A withdrawal can be delayed.
