@@ -25,8 +25,8 @@ func newEgressIndex() EgressIndex {
 	return EgressIndex{Policies: map[types.NamespacedName]v1beta1.EgressPolicy{}, Pods: map[netip.Addr][]types.NamespacedName{}}
 }
 
-// EgressPolicy returns the policy of a Service, or else that of its first pool that has one.
-func (s *State) EgressPolicy(svc Service) v1beta1.EgressPolicy {
+// EgressPolicyOf returns the policy of a Service, or else that of its first pool that has one.
+func EgressPolicyOf(s *State, svc Service) v1beta1.EgressPolicy {
 	policy := svc.Egress
 	for _, h := range svc.Held {
 		if pool, _ := s.Config.Pool(s.PoolOf(h.Addr)); pool.Egress != v1beta1.EgressNone {
@@ -36,58 +36,58 @@ func (s *State) EgressPolicy(svc Service) v1beta1.EgressPolicy {
 	return cmp.Or(policy, v1beta1.EgressNone)
 }
 
-// indexEgress updates the index after a Service has changed. Its ports also concern the Services that share its addresses.
-func (s *State) indexEgress(key types.NamespacedName, old, now Service) {
-	did := s.WithEgress.Policies[key] != ""
+// update updates the index after a Service has changed. Its ports also concern the Services that share its addresses.
+func (x *EgressIndex) update(s *State, key types.NamespacedName, old, now Service) {
+	did := x.Policies[key] != ""
 	for pod := range old.Pods {
 		if _, stays := now.Pods[pod]; !stays {
-			s.WithEgress.removePod(pod, key)
+			x.removePod(pod, key)
 		}
 	}
-	concernsEgress := s.setEgressPolicy(key) || did
+	concernsEgress := x.setPolicy(s, key) || did
 	if old.UID == now.UID && slices.Equal(old.Held, now.Held) && slices.Equal(old.Ports, now.Ports) {
 		return
 	}
 	for _, h := range slices.Concat(old.Held, now.Held) {
 		for _, other := range s.Holders[h.Addr] {
-			concernsEgress = s.setEgressPolicy(other) || concernsEgress
+			concernsEgress = x.setPolicy(s, other) || concernsEgress
 		}
 	}
 	if concernsEgress {
-		s.WithEgress.Revision++
+		x.Revision++
 	}
 }
 
-// indexAllEgress updates the index after the configuration has changed.
-func (s *State) indexAllEgress() {
+// updateAll updates the index after the configuration has changed.
+func (x *EgressIndex) updateAll(s *State) {
 	for key := range s.Services {
-		s.setEgressPolicy(key)
+		x.setPolicy(s, key)
 	}
-	s.WithEgress.Revision++
+	x.Revision++
 }
 
-// setEgressPolicy updates the policy and the pods of a Service in the index, and reports whether it is there.
-func (s *State) setEgressPolicy(key types.NamespacedName) (uses bool) {
-	svc, index := s.Services[key], &s.WithEgress
-	policy := s.EgressPolicy(svc)
+// setPolicy updates the policy and the pods of a Service in the index, and reports whether it is there.
+func (x *EgressIndex) setPolicy(s *State, key types.NamespacedName) (uses bool) {
+	svc := s.Services[key]
+	policy := EgressPolicyOf(s, svc)
 	onlyTried := len(svc.Held)+len(svc.Pods) == 0 // it has addresses of nodes
 	if policy == v1beta1.EgressNone || onlyTried {
 		policy = ""
 	}
-	if policy != index.Policies[key] {
-		index.Revision++
+	if policy != x.Policies[key] {
+		x.Revision++
 	}
 	if policy == "" {
-		delete(index.Policies, key)
+		delete(x.Policies, key)
 		for pod := range svc.Pods {
-			index.removePod(pod, key)
+			x.removePod(pod, key)
 		}
 		return false
 	}
-	index.Policies[key] = policy
+	x.Policies[key] = policy
 	for pod := range svc.Pods {
-		if !slices.Contains(index.Pods[pod], key) {
-			index.Pods[pod] = append(index.Pods[pod], key)
+		if !slices.Contains(x.Pods[pod], key) {
+			x.Pods[pod] = append(x.Pods[pod], key)
 		}
 	}
 	return true

@@ -124,7 +124,7 @@ func (s *State) SetConfig(c *config.Config) {
 	}
 	s.Config, s.changes.Config = c, true
 	clear(s.electorates)
-	s.indexAllEgress()
+	s.WithEgress.updateAll(s)
 }
 
 // SetNodes sets all Nodes, by name.
@@ -158,7 +158,7 @@ func (s *State) SetService(key types.NamespacedName, c Service) {
 	} else {
 		s.Services[key] = c
 	}
-	s.indexEgress(key, old, c)
+	s.WithEgress.update(s, key, old, c)
 }
 
 // byAddress has the Services that share each address, sorted. Each slice is replaced and never changed.

@@ -160,7 +160,7 @@ func (s *Planner) applicants() (out []applicant) {
 
 // EgressPolicy returns the policy of a Service, or else that of its first pool that has one.
 func (s *Planner) EgressPolicy(svc cluster.Service) v1beta1.EgressPolicy {
-	return s.cluster.EgressPolicy(svc)
+	return cluster.EgressPolicyOf(s.cluster, svc)
 }
 
 // exit returns the address of the Service that a pod uses: the first one of the pod's family.

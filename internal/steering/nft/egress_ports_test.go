@@ -124,6 +124,7 @@ func TestPortsOfAServiceAreNoSourcePortsAtItsAddress(t *testing.T) {
 		}
 	}
 
+	c.nft("n2", fmt.Sprintf("table ip wrong { chain way { type filter hook prerouting priority -300; tcp dport %d drop; }; }", ofN2))
 	c.nft("n1", fmt.Sprintf(`table ip further { chain ports { type nat hook prerouting priority -101
 		ip daddr %v tcp dport %d redirect to 8080; }; }`, vips[0], ofN2))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
