@@ -19,12 +19,13 @@ import (
 const labelHeader = 244
 
 // Memberlist reads a whole message of a TCP connection before it can authenticate it. These are the limits for all such
-// connections together. Addresses of nodes have limits of their own, so that no other host can displace them.
+// connections together. Addresses of nodes have limits of their own, so that no other host can displace them. The bytes are
+// just below a power of two, because memberlist doubles its buffer.
 const (
-	// nodeStreams has room for all members that contact this one at once, and nodeBytes for 30 full states of 10,000 claims.
-	nodeStreams, nodeBytes = 512, 16 << 20
+	// nodeStreams has room for all members that contact this one at once, and nodeBytes for 25 full states of 10,000 claims.
+	nodeStreams, nodeBytes = 512, 15 << 20
 	// Other addresses can be those of members too: of a Node that is still unknown here, or of its second network.
-	otherStreams, otherBytes = 256, 4 << 20
+	otherStreams, otherBytes = 256, 3 << 20
 )
 
 // transport connects memberlist and the ring to the gossip port. It replaces memberlist's own transport, which allocates
