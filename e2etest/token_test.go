@@ -84,9 +84,9 @@ func TestSpeakerWritesOnlyItsOwnObjects(t *testing.T) {
 			return c.Herald.Put().Resource(resource).Name(s.Name).Param("dryRun", "All").Body(&s).Do(t.Context()).Error()
 		})
 	}
-	post := func(c *herald.Client, name, node string) error {
+	post := func(c *herald.Client, name, node string, finalizers ...string) error {
 		s := &v1beta1.AnnouncementSlice{NodeName: node}
-		s.Name = name
+		s.Name, s.Finalizers = name, finalizers
 		return c.Herald.Post().Resource(herald.ResourceAnnouncementSlices).Param("dryRun", "All").Body(s).Do(t.Context()).Error()
 	}
 	del := func(c *herald.Client, resource, name string) error {
@@ -102,6 +102,7 @@ func TestSpeakerWritesOnlyItsOwnObjects(t *testing.T) {
 			return update.Param("dryRun", "All").Body(s).Do(t.Context()).Error()
 		})
 	}
+	kept := metav1.ObjectMeta{Name: "n1", Finalizers: []string{"example.com/keep"}}
 	for _, tc := range []struct {
 		name string
 		err  error
@@ -113,6 +114,11 @@ func TestSpeakerWritesOnlyItsOwnObjects(t *testing.T) {
 		{"change the node of another node's slice to its own", put(n1, "n1"), "can write only AnnouncementSlices with this nodeName"},
 		{"create a slice of another node", post(n1, "n2-99", "n2"), "can write only AnnouncementSlices with this nodeName"},
 		{"create a slice with the name of another node", post(n1, "n2-99", "n1"), "named n1- and a number"},
+		{"create more than 10,000 slices", post(n1, "n1-10000", "n1"), "a number from 0 to 9999"},
+		{"create a second slice with the same number", post(n1, "n1-099", "n1"), "a number from 0 to 9999"},
+		{"create a slice with a finalizer", post(n1, "n1-99", "n1", "example.com/keep"), "cannot add finalizers"},
+		{"create its Speaker with a finalizer", n1.Herald.Post().Resource(herald.ResourceSpeakers).Param("dryRun", "All").
+			Body(&v1beta1.Speaker{ObjectMeta: kept}).Do(t.Context()).Error(), "cannot add finalizers"},
 		{"update the Speaker of another node", status(n1, "n2"), "can write only the Speaker with the same name"},
 		{"delete a slice of another node", del(n1, herald.ResourceAnnouncementSlices, other.Name), "can write only AnnouncementSlices with this nodeName"},
 		{"delete the Speaker of another node", del(n1, herald.ResourceSpeakers, "n2"), "can write only the Speaker with the same name"},

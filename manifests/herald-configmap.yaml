@@ -447,7 +447,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "4"
+        heraldlb.io/manifest-revision: "5"
     spec:
       containers:
       - env:
@@ -663,7 +663,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "4"
+        heraldlb.io/manifest-revision: "5"
     spec:
       containers:
       - env:

@@ -4013,7 +4013,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "4"
+        heraldlb.io/manifest-revision: "5"
     spec:
       containers:
       - env:
@@ -4443,10 +4443,15 @@ spec:
   - expression: request.resource.resource != 'announcementslices' || variables.object.nodeName
       == variables.node && (oldObject == null || oldObject.nodeName == variables.node)
       && (request.operation == 'DELETE' || variables.object.metadata.name.startsWith(variables.prefix)
-      && variables.object.metadata.name.substring(size(variables.prefix)).matches('^[0-9]+$'))
+      && variables.object.metadata.name.substring(size(variables.prefix)).matches('^(0|[1-9][0-9]{0,3})$'))
     messageExpression: '''the speaker of node '' + variables.node + '' can write only
       AnnouncementSlices with this nodeName, named '' + variables.prefix + '' and
-      a number'''
+      a number from 0 to 9999'''
+    reason: Forbidden
+  - expression: object == null || !has(object.metadata.finalizers) || object.metadata.finalizers.all(f,
+      oldObject != null && has(oldObject.metadata.finalizers) && f in oldObject.metadata.finalizers)
+    message: speakers cannot add finalizers, which would keep their objects after
+      the Node is deleted
     reason: Forbidden
   variables:
   - expression: '''authentication.kubernetes.io/node-name'' in request.userInfo.extra
@@ -4559,7 +4564,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "4"
+        heraldlb.io/manifest-revision: "5"
     spec:
       containers:
       - env:

@@ -38,11 +38,16 @@ spec:
       request.resource.resource != 'announcementslices' ||
       variables.object.nodeName == variables.node && (oldObject == null || oldObject.nodeName == variables.node) &&
       (request.operation == 'DELETE' || variables.object.metadata.name.startsWith(variables.prefix) &&
-      variables.object.metadata.name.substring(size(variables.prefix)).matches('^[0-9]+$'))
+      variables.object.metadata.name.substring(size(variables.prefix)).matches('^(0|[1-9][0-9]{0,3})$'))
     reason: Forbidden
     messageExpression: >-
       'the speaker of node ' + variables.node + ' can write only AnnouncementSlices with this nodeName, named ' +
-      variables.prefix + ' and a number'
+      variables.prefix + ' and a number from 0 to 9999'
+  - expression: >-
+      object == null || !has(object.metadata.finalizers) || object.metadata.finalizers.all(f,
+      oldObject != null && has(oldObject.metadata.finalizers) && f in oldObject.metadata.finalizers)
+    reason: Forbidden
+    message: speakers cannot add finalizers, which would keep their objects after the Node is deleted
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
