@@ -156,8 +156,12 @@ func TestServiceSeriesAreLimited(t *testing.T) {
 		lease := service.Held{Addr: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), Pool: "lan"}
 		f.services = append(f.services, serviceState{key: types.NamespacedName{Namespace: "web", Name: fmt.Sprint(i)}, addresses: service.Addresses{lease}})
 	}
+	f.services[0].key = types.NamespacedName{Namespace: "zoo", Name: "last"}
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(f)
+	if !strings.Contains(scrape(t, reg), `namespace="zoo"`) {
+		t.Error("one namespace has used up the series of another one")
+	}
 	if n := testutil.CollectAndCount(f); n != registry.MaxServiceSeries+1 {
 		t.Errorf("%d series, want %d and how many are left out", n, registry.MaxServiceSeries)
 	}

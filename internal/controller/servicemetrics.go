@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	registry "heraldlb.io/herald/internal/metrics"
+	"heraldlb.io/herald/internal/service"
 )
 
 // serviceMetrics are the metrics of individual Services. They are computed when they are read.
@@ -44,23 +45,28 @@ func (m *serviceMetrics) read(b *state) (out []serviceState) {
 	return out
 }
 
-// collect sends the series of as many Services as registry.MaxServiceSeries permits.
+// collect sends the series of as many Services as registry.MaxServiceSeries permits. Namespaces take turns.
 func (m *serviceMetrics) collect(ch chan<- prometheus.Metric, services []serviceState) {
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	room, omitted := registry.MaxServiceSeries, 0
-	slices.SortFunc(services, func(x, y serviceState) int {
+	pointers := make([]*serviceState, len(services)) // a serviceState is large
+	for i := range services {
+		pointers[i] = &services[i]
+	}
+	slices.SortFunc(pointers, func(x, y *serviceState) int {
 		return cmp.Or(cmp.Compare(x.key.Namespace, y.key.Namespace), cmp.Compare(x.key.Name, y.key.Name))
 	})
-	for _, s := range services {
+	for _, s := range service.InTurns(pointers, func(s *serviceState) string { return s.key.Namespace }) {
 		series := 1 + len(s.addresses)
-		if room -= series; room < 0 {
+		if series > room {
 			omitted += series
 			continue
 		}
+		room -= series
 		value := 0.0
-		status, reason := verdict(&s)
+		status, reason := verdict(s)
 		if status == metav1.ConditionTrue {
 			value = 1
 		}

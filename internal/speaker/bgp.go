@@ -84,6 +84,7 @@ func (b *bgpPart) update(c *changes) time.Time {
 		}
 		b.routes.SetPeers(names)
 		b.announcer.SetRouters(addresses)
+		b.services.announced.setNodes(len(b.state.Nodes))
 	}
 	if b.routes.NeedsEntries() && b.reporter != nil { // without reports, the next speaker would end a yield without a test
 		b.routes.SetEntries(b.steeringEntries())

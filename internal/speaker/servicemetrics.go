@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/internal/cluster"
-	registry "heraldlb.io/herald/internal/metrics"
 	"heraldlb.io/herald/internal/planner/owner"
 	"heraldlb.io/herald/internal/service"
 )
@@ -28,11 +27,7 @@ type serviceMetrics struct {
 	// waiting has the Services that are younger than this process, until they are deleted.
 	waiting map[types.NamespacedName]*arrival
 
-	// These are nil without --metrics-per-service.
-	announced *prometheus.GaugeVec
-	omitted   prometheus.Gauge
-	of        map[announcement][]types.NamespacedName
-	shown     int
+	announced *announcedSeries // nil without --metrics-per-service
 }
 
 // arrival is a new Service: since when it waits, and by which protocols it has been announced.
@@ -63,12 +58,8 @@ func newServiceMetrics(reg prometheus.Registerer, perService bool, now time.Time
 		m.waited.WithLabelValues(way)
 	}
 	if perService {
-		m.of = map[announcement][]types.NamespacedName{}
-		f := registry.Factory{Registerer: reg}
-		m.announced = f.GaugeVec("herald_service_announced",
-			"Always 1, for each address of a Service that this node announces. Only with --metrics-per-service.", "namespace", "service", "address", "protocol")
-		m.omitted = f.Gauge("herald_service_series_omitted",
-			"Series of individual Services that are omitted because there are too many. Only with --metrics-per-service.")
+		m.announced = newAnnouncedSeries()
+		reg.MustRegister(m.announced)
 	}
 	return m
 }
@@ -92,13 +83,13 @@ func (m *serviceMetrics) owned(c owner.Change, self string, now time.Time) {
 	if c.New.Owner != "" {
 		m.end(byLayer2, c.New.Services, services != nil, now)
 	}
-	m.set(announcement{c.New.Addr, byLayer2}, services)
+	m.announced.set(announcement{c.New.Addr, byLayer2}, services)
 }
 
 // routed updates the Services for which this node announces an address by BGP.
 func (m *serviceMetrics) routed(addr netip.Addr, services []types.NamespacedName, now time.Time) {
 	m.end(byBGP, services, true, now)
-	m.set(announcement{addr, byBGP}, services)
+	m.announced.set(announcement{addr, byBGP}, services)
 }
 
 // end notes that Services are announced by a protocol. If this node does it, it measures how long they have waited.
@@ -112,37 +103,5 @@ func (m *serviceMetrics) end(way string, services []types.NamespacedName, here b
 		if here {
 			m.waited.WithLabelValues(way).Observe(now.Sub(a.since).Seconds())
 		}
-	}
-}
-
-// set replaces the Services of an announcement.
-func (m *serviceMetrics) set(a announcement, services []types.NamespacedName) {
-	if m.announced == nil {
-		return
-	}
-	was := m.of[a]
-	for _, key := range was {
-		switch {
-		case slices.Contains(services, key):
-		case m.announced.DeleteLabelValues(key.Namespace, key.Name, a.addr.String(), a.way):
-			m.shown--
-		default:
-			m.omitted.Dec()
-		}
-	}
-	for _, key := range services {
-		switch {
-		case slices.Contains(was, key):
-		case m.shown == registry.MaxServiceSeries:
-			m.omitted.Inc()
-		default:
-			m.shown++
-			m.announced.WithLabelValues(key.Namespace, key.Name, a.addr.String(), a.way).Set(1)
-		}
-	}
-	if len(services) == 0 {
-		delete(m.of, a)
-	} else {
-		m.of[a] = services
 	}
 }

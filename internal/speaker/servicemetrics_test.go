@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -124,22 +123,33 @@ func TestServiceMetricsOfBGP(t *testing.T) {
 }
 
 func TestSeriesAboutServicesAreBounded(t *testing.T) {
-	m := newServiceMetrics(prometheus.NewRegistry(), true, time.Now())
-	at := announcement{netip.MustParseAddr("192.0.2.100"), byLayer2}
+	m, reg := newAnnouncedSeries(), prometheus.NewRegistry()
+	reg.MustRegister(m)
+	routed := announcement{netip.MustParseAddr("192.0.2.100"), byBGP}
 	var all []types.NamespacedName
-	for i := range registry.MaxServiceSeries + 3 {
+	for i := range registry.MaxServiceSeries + 1 {
 		all = append(all, key(fmt.Sprint(i)))
 	}
-	m.set(at, all)
-	is := func(when string, series int, omitted float64) {
+	m.set(routed, all)
+	m.set(announcement{netip.MustParseAddr("192.0.2.101"), byBGP}, []types.NamespacedName{{Namespace: "zoo", Name: "other"}})
+	m.set(announcement{netip.MustParseAddr("192.0.2.102"), byLayer2}, []types.NamespacedName{key("owned")})
+	is := func(when string, series, omitted int) {
 		t.Helper()
-		if n := testutil.CollectAndCount(m.announced); n != series || testutil.ToFloat64(m.omitted) != omitted {
-			t.Errorf("%s: %d series, %v left out; want %d, %v", when, n, testutil.ToFloat64(m.omitted), series, omitted)
+		if n := testutil.CollectAndCount(m, "herald_service_announced"); n != series {
+			t.Errorf("%s: %d series, want %d", when, n, series)
+		}
+		families, _ := reg.Gather()
+		if n := families[len(families)-1].Metric[0].Gauge.GetValue(); n != float64(omitted) {
+			t.Errorf("%s: %v series are omitted, want %d", when, n, omitted)
+		}
+		if text := aboutServices(t, reg); !strings.Contains(text, `namespace="zoo"`) || !strings.Contains(text, `service="owned"`) {
+			t.Errorf("%s: the series of the other namespace or of layer 2 is missing", when)
 		}
 	}
+	m.setNodes(3)
 	is("with too many", registry.MaxServiceSeries, 3)
-	m.set(at, slices.Clone(all[:1]))
-	is("with one left", 1, 0)
-	m.set(at, nil)
-	is("with none", 0, 0)
+	m.setNodes(100)
+	is("on 100 nodes", 1+500, 9502)
+	m.set(routed, nil)
+	is("with two left", 2, 0)
 }
