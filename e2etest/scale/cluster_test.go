@@ -24,9 +24,6 @@ import (
 	"heraldlb.io/herald/internal/service"
 )
 
-// patience limits each wait.
-const patience = 2 * time.Minute
-
 // cluster is one real node, the real controller, and all that is played around them.
 type cluster struct {
 	*testing.B
@@ -45,7 +42,7 @@ type cluster struct {
 	stopCopies func()
 }
 
-// newCluster returns a cluster in which all Services are announced, and the real programs are idle.
+// newCluster returns a cluster in which all Services are announced.
 func newCluster(b *testing.B, s setting) *cluster {
 	b.ReportMetric(0, "ns/op") // the time of the whole case means nothing
 	c := &cluster{B: b, setting: s, host: nettest.NewHost(b), stopCopies: func() {}}
@@ -62,17 +59,15 @@ func newCluster(b *testing.B, s setting) *cluster {
 	c.startNode()
 	c.await("all nodes are members", func() error { return expect(c.played.agree(), "some are missing") })
 	c.await("the real node steers", c.steers)
-	c.settle()
+	c.awaitQuiet(time.Second, 0)
 
 	c.played.startReports(b, c.api)
 	if c.hasBGP() {
 		c.stopCopies = startCopies(b, c.api, c.nodes)
 	}
 	c.startProgram(controller, nil, "controller", c.apiFlags(controller, nil)...)
-	for _, a := range c.apps {
-		c.await("all Services are announced", func() error { return c.isAnnounced(a) })
-	}
-	c.settle()
+	c.await("the controller leads", func() error { return expect(c.api.NodeSummary(realNode.String()) != nil, "it has written nothing") })
+	c.awaitQuiet(time.Second, 0)
 	return c
 }
 
@@ -154,11 +149,19 @@ func (c *counter) Write(data []byte) (int, error) {
 // await fails the benchmark unless f returns nil in time.
 func (c *cluster) await(what string, f func() error) {
 	c.Helper()
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	c.progress("waiting until " + what)
+	ctx, cancel := context.WithTimeout(c.Context(), *patience)
 	defer cancel()
 	if err := wait.Until(ctx, f); err != nil {
 		fmt.Printf("The real node's status: %s\n", encode(c.api.Speaker(realNode.String())))
 		c.Fatalf("waiting until %s: %v", what, err)
+	}
+}
+
+// progress says with -v what the benchmark does, and how much CPU time it has used for all that it plays.
+func (c *cluster) progress(step string) {
+	if own, err := cpuTime(0); err == nil && testing.Verbose() {
+		fmt.Printf("%6.1f s, %6.1f s of CPU time: %s\n", time.Since(epoch).Seconds(), own.Seconds(), step)
 	}
 }
 
@@ -225,6 +228,18 @@ func (c *cluster) hasApplied(a app) error {
 	return nil
 }
 
+func (c *cluster) awaitAnnouncements() {
+	left := c.apps
+	c.await("all Services are announced", func() error {
+		for ; len(left) > 0; left = left[1:] {
+			if err := c.isAnnounced(left[0]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 func (c *cluster) isAnnounced(a app) error {
 	conditions := c.api.Service(namespace, a.name()).Status.Conditions
 	return expect(meta.IsStatusConditionTrue(conditions, service.ConditionAnnounced), "%s has the conditions %v", a.name(), conditions)
@@ -239,7 +254,7 @@ func (c *cluster) checkLosses(want int) {
 	})
 	defer conn.Close()
 	_, err := io.WriteString(conn, "GET /metrics HTTP/1.0\r\n\r\n")
-	check(c.B, errors.Join(err, conn.SetDeadline(time.Now().Add(patience))))
+	check(c.B, errors.Join(err, conn.SetDeadline(time.Now().Add(*patience))))
 	metrics, err := io.ReadAll(conn)
 	check(c.B, err)
 	_, value, _ := strings.Cut(string(metrics), "\nherald_gossip_members_lost_total ")

@@ -20,7 +20,7 @@ func (c *cluster) used() (total cost) {
 	for i, p := range c.programs {
 		if p != nil {
 			var err error
-			total.cpu[i], err = p.cpuTime()
+			total.cpu[i], err = cpuTime(p.Process.Pid)
 			check(c.B, err)
 		}
 		total.written[i] = c.written[i].Load()
@@ -72,20 +72,20 @@ func (c *cluster) during(d time.Duration) cost {
 	return c.used().since(before)
 }
 
-// awaitQuiet returns after the programs have written nothing for some time, and have used little CPU time.
-func (c *cluster) awaitQuiet(d time.Duration) {
+// awaitQuiet returns after the programs have used little CPU time for some time, and have written nothing. After writesFor, their writes
+// no longer count.
+func (c *cluster) awaitQuiet(d, writesFor time.Duration) {
 	const steps = 4
-	deadline := time.Now().Add(patience)
+	c.progress("waiting until the programs are quiet")
+	began := time.Now()
 	for quiet := 0; quiet < steps; {
 		last := c.during(d / steps)
-		if quiet++; last.written != [programs]int64{} || slices.Max(last.cpu[:]) > d/10 {
+		writes := last.written != [programs]int64{} && time.Since(began) < writesFor
+		if quiet++; writes || slices.Max(last.cpu[:]) > d/10 {
 			quiet = 0
 		}
-		if time.Now().After(deadline) {
+		if time.Since(began) > *patience {
 			c.Fatalf("the programs do not come to rest: %+v", last)
 		}
 	}
 }
-
-// settle waits until the effects of a large change are over. Speakers rest for a second or more between two reports.
-func (c *cluster) settle() { c.awaitQuiet(2 * time.Second) }

@@ -32,6 +32,7 @@ type result struct {
 
 func (c *cluster) measureEvents() result {
 	r := result{setting: c.setting, costs: map[string]cost{}, limits: c.limits}
+	c.awaitQuiet(2*time.Second, *patience) // the node checks ten addresses per second, and reports each first result
 	stop := c.profile("idle")
 	var seconds []cost
 	for range 5 {
@@ -47,7 +48,7 @@ func (c *cluster) measureEvents() result {
 			before := c.used()
 			happen(i)
 			time.Sleep(before.took + 700*time.Millisecond - c.used().took) // a speaker's next report would have to wait
-			c.awaitQuiet(600 * time.Millisecond)
+			c.awaitQuiet(600*time.Millisecond, *patience)
 			kinds[i%2] = append(kinds[i%2], c.used().since(before).beyond(r.idle))
 		}
 		r.costs[event] = typical([]cost{typical(kinds[0]), typical(kinds[1])})
@@ -56,11 +57,12 @@ func (c *cluster) measureEvents() result {
 		defer c.profile(event)()
 		before := c.used()
 		happen()
-		c.settle()
+		c.awaitQuiet(2*time.Second, 8*time.Second) // checks of addresses can go on for a minute
 		r.costs[event] = c.used().since(before).beyond(r.idle)
 	}
 	repeat(podMoves, c.movePod)
 	repeat(newService, c.createService)
+	c.awaitAnnouncements() // by now, the controller would have missed a report
 	if c.hasBGP() {
 		once(routerRestarts, c.restartRouter)
 	}

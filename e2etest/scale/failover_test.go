@@ -53,15 +53,15 @@ func (c *cluster) timeFailover(death int, phase time.Duration, podsMove bool) ti
 		}
 	}
 	c.played.give(victim, addrs)
-	c.awaitQuiet(time.Second)
+	c.awaitQuiet(2*time.Second, 0) // speakers are careful for a while after a node has returned
 
 	moving, stop := context.WithCancel(c.Context())
 	defer stop()
 	var mover errgroup.Group
 	if podsMove {
 		mover.Go(func() error { return c.movePods(moving, c.apps[heirlooms:], victim, death) })
-		time.Sleep(time.Second)
 	}
+	time.Sleep(time.Second)
 	time.Sleep(time.Until(time.Now().Truncate(idle.Tick).Add(idle.Tick + phase)))
 	c.wire.forgetAnnouncements()
 	died := c.played.kill(c.B, victim)

@@ -14,8 +14,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/nettest"
@@ -31,6 +33,7 @@ var (
 	binaries  = flag.String("programs", "../../bin", "`directory` with the programs speaker and controller")
 	keep      = flag.String("keep", "", "`directory` for the programs' logs")
 	profiles  = flag.Bool("perf", false, "also write a profile of each kind of event to -keep, with perf")
+	patience  = flag.Duration("patience", 4*time.Minute, "how long to wait for each effect")
 )
 
 func TestMain(m *testing.M) { nettest.Main(m, func() { parts.FetchRouters(os.Stderr) }) }
@@ -81,6 +84,8 @@ func settings(b *testing.B) (all []setting) {
 // BenchmarkScale prints its results as Markdown. It fails if they exceed a limit.
 func BenchmarkScale(b *testing.B) {
 	nettest.NeedNamespaces(b)
+	// With more threads than cores, the kernel runs a played member that wakes up before the busy API server.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(8, runtime.NumCPU())))
 	var costs []result
 	for _, s := range settings(b) {
 		b.Run(s.String(), func(b *testing.B) { costs = append(costs, newCluster(b, s).measureEvents()) })
@@ -89,6 +94,8 @@ func BenchmarkScale(b *testing.B) {
 	for _, distribution := range distributions {
 		s := setting{v1beta1.ProtocolL2, distribution, 2000, 10, gossip.DetectFast}
 		b.Run("failover-"+string(distribution), func(b *testing.B) {
+			// Members that wait for a core seem dead. This gives the benchmark's own session priority, as .ci/test does.
+			_ = os.WriteFile("/proc/self/autogroup", []byte("-10"), 0)
 			failovers = append(failovers, newCluster(b, s).measureFailover())
 		})
 	}

@@ -50,7 +50,7 @@ func startMember(n node, s setting) *member {
 // health is that of a node that steers.
 func (n node) health() network.Health {
 	return network.Health{
-		Steers: true, Echoes: true, Rules: network.FlowRules, NoReturnPath: true,
+		Steers: true, Echoes: true, Rules: network.FlowRules, NoReturnPath: true, Ports: network.SourcePorts{ByAddress: true},
 		Interfaces: []network.Interface{{
 			Name: link, MAC: n.mac(), ARP: true, Subnets: []netip.Prefix{lan}, IPv4: n.addr(), Link: network.LinkRouted,
 		}},

@@ -13,6 +13,7 @@ import (
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/kube/kubetest/apiserver"
+	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/service"
 )
 
@@ -47,10 +48,9 @@ func (a app) withFirstPodOn(n node) app {
 	return a
 }
 
-// service returns the Service. If the app has an address, an earlier controller has assigned it.
 func (a app) service() *corev1.Service {
 	clusterIP := fmt.Sprintf("10.250.%d.%d", a.number>>8, a.number&255)
-	svc := &corev1.Service{
+	return &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: a.name(), Labels: map[string]string{"app": a.name()}},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": a.name()},
@@ -59,14 +59,26 @@ func (a app) service() *corev1.Service {
 			Ports: []corev1.ServicePort{{Name: "http", Protocol: corev1.ProtocolTCP, Port: 80, TargetPort: intstr.FromInt32(8080)}},
 		},
 	}
-	if a.addr.IsValid() {
-		svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: a.addr.String()}}
-		svc.Status.Conditions = []metav1.Condition{{
-			Type: service.ConditionAllocated, Status: metav1.ConditionTrue, Reason: service.ReasonAssigned,
-			Message: service.Holds + a.addr.String() + " from pool " + poolName, LastTransitionTime: metav1.Now(),
-		}}
+}
+
+// settledStatus returns the status that an earlier controller has left. This one would need minutes to write it for all Services.
+func (s setting) settledStatus(a app) corev1.ServiceStatus {
+	how, way := "by L2 from node "+preferred(a.addr, a.pods).String(), reports.Way{Subnets: []string{lan.String()}}
+	if s.hasBGP() {
+		how, way.Routers = "by BGP", []string{routerAddr.String()}
 	}
-	return svc
+	addr := a.addr.String()
+	condition := func(kind, reason, message string) metav1.Condition {
+		return metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: message, LastTransitionTime: metav1.Now()}
+	}
+	return corev1.ServiceStatus{
+		LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: addr}}},
+		Conditions: []metav1.Condition{
+			condition(service.ConditionAllocated, service.ReasonAssigned, service.Holds+addr+" from pool "+poolName),
+			condition(service.ConditionAnnounced, service.ReasonAnnounced, addr+" is announced "+how),
+			condition(service.ConditionReachable, string(v1beta1.ResultReached), addr+" "+way.Answers()),
+		},
+	}
 }
 
 func (a app) endpoints() *discoveryv1.EndpointSlice {
@@ -132,7 +144,11 @@ func (c *cluster) createObjects() {
 
 func (c *cluster) create(a app) {
 	c.api.Create("endpointslices", a.endpoints())
-	c.api.Create("services", a.service())
+	svc := a.service()
+	if a.addr.IsValid() {
+		svc.Status = c.settledStatus(a)
+	}
+	c.api.Create("services", svc)
 }
 
 // update writes where the pods of an app are now. Unlike the methods that can fail the benchmark, it can run on any goroutine.

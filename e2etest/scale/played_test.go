@@ -30,7 +30,7 @@ type played struct {
 	apps    map[netip.Addr]app
 	claims  map[netip.Addr]election.Claim
 	vacant  map[netip.Addr]time.Time // since when an address is left to the real node
-	reports *reports                 // nil until they begin
+	reports *playedReports           // nil until they begin
 }
 
 func newPlayed(b *testing.B, s setting) *played {
@@ -166,9 +166,14 @@ func (p *played) heir(a app, except ...node) node {
 	if len(nodes) == 0 {
 		nodes = slices.Collect(maps.Keys(p.members))
 	}
+	return preferred(a.addr, nodes)
+}
+
+// preferred returns the node with the highest rank for an address.
+func preferred(addr netip.Addr, nodes []node) node {
 	best := nodes[0]
 	for _, n := range nodes {
-		if election.Prefer(a.addr, n.String(), best.String()) {
+		if election.Prefer(addr, n.String(), best.String()) {
 			best = n
 		}
 	}

@@ -43,7 +43,6 @@ func (c *cluster) start(host *nettest.Host, name string, cmd *exec.Cmd) *process
 	check(c.B, err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Linux gives each session its share of the processors
 	if host != nil {
 		host.In(cmd.Start)
 	} else {
@@ -100,12 +99,12 @@ func (c *cluster) startProgram(program int, host *nettest.Host, file string, arg
 	c.programs[program] = c.start(host, spec.Name, cmd)
 }
 
-// cpuTime returns the CPU time of a process since its start, also in the kernel.
-func (p *process) cpuTime() (time.Duration, error) {
+// cpuTime returns the CPU time of a process since its start, also in the kernel. 0 is this process.
+func cpuTime(pid int) (time.Duration, error) {
 	const scheduled = 2 // CPUCLOCK_SCHED, see clock_getcpuclockid(3)
 	var t unix.Timespec
-	if err := unix.ClockGettime(int32(^p.Process.Pid<<3|scheduled), &t); err != nil {
-		return 0, fmt.Errorf("%s has ended: %w", p, err)
+	if err := unix.ClockGettime(int32(^pid<<3|scheduled), &t); err != nil {
+		return 0, fmt.Errorf("a program has ended: %w", err)
 	}
 	return time.Duration(t.Nano()), nil
 }

@@ -26,8 +26,8 @@ import (
 	"heraldlb.io/herald/internal/kube/kubetest/apiserver"
 )
 
-// reports is what the played nodes write to the API server, with Herald's own reporter. The lock of played guards it.
-type reports struct {
+// playedReports is what the played nodes write to the API server, with Herald's own reporter. The lock of played guards it.
+type playedReports struct {
 	template  v1beta1.SpeakerStatus // that of the real node
 	since     metav1.Time
 	reporters map[node]*reporter
@@ -49,7 +49,7 @@ func (p *played) startReports(b *testing.B, api *kubetest.API) {
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return withoutCopies{next} })
 	client, err := kube.NewClient(cfg, "played")
 	check(b, err)
-	r := &reports{
+	r := &playedReports{
 		template: api.Speaker(realNode.String()).Status, since: metav1.NewTime(time.Now().Truncate(time.Second)),
 		reporters: map[node]*reporter{}, owners: map[netip.Addr]node{}, witnesses: map[string][]node{}, checkers: map[netip.Addr][]node{},
 	}
@@ -138,7 +138,7 @@ func (p *played) report(addr netip.Addr) {
 	}
 }
 
-func (r *reports) setCheckers(addr netip.Addr, attempt v1beta1.Attempt, nodes []node) {
+func (r *playedReports) setCheckers(addr netip.Addr, attempt v1beta1.Attempt, nodes []node) {
 	if slices.Equal(r.checkers[addr], nodes) {
 		return
 	}
@@ -170,7 +170,7 @@ func (p *played) reportAttempts() {
 // slices, which share their content. The copies have this label, and numbers after those of the slices with attempts.
 const (
 	copyLabel   = "copy"
-	copyNumbers = 16
+	copyNumbers = 5000
 )
 
 // withoutCopies hides the copies from reporters, which would delete them.
