@@ -4232,13 +4232,18 @@ spec:
       port, or first move the Service to another pool'''
     reason: Forbidden
   variables:
-  - expression: '[[22, 22], [179, 179], [2379, 2382], [3784, 3784], [4784, 4784],
-      [4789, 4789], [6081, 6081], [6443, 6444], [7480, 7482], [7947, 7948], [8472,
-      8472], [9345, 9345], [10248, 10259]]'
+  - expression: '{22: true, 179: true, 2379: true, 2380: true, 2381: true, 2382: true,
+      3784: true, 4784: true, 4789: true, 6081: true, 6443: true, 6444: true, 7480:
+      true, 7481: true, 7482: true, 7947: true, 7948: true, 8472: true, 9345: true,
+      10248: true, 10249: true, 10250: true, 10251: true, 10252: true, 10253: true,
+      10254: true, 10255: true, 10256: true, 10257: true, 10258: true, 10259: true}'
     name: reserved
-  - expression: object.spec.ports.filter(p, variables.reserved.exists(r, r[0] <= p.port
-      && p.port <= r[1]) && !oldObject.spec.ports.exists(o, o.port == p.port && o.protocol
-      == p.protocol))
+  - expression: oldObject.spec.ports.filter(p, p.port in variables.reserved)
+    name: before
+  - expression: object.spec.ports.filter(p, p.port in variables.reserved)
+    name: after
+  - expression: variables.after.filter(p, !variables.before.exists(o, o.port == p.port
+      && o.protocol == p.protocol))
     name: refused
 ---
 apiVersion: admissionregistration.k8s.io/v1

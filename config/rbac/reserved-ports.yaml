@@ -20,15 +20,19 @@ spec:
     expression: >-
       object.spec.type == 'LoadBalancer' && oldObject.?status.?conditions.orValue([]).exists(c,
       c.type == 'heraldlb.io/Allocated' && c.message.matches('^(Holds [^;]*; u|U)ses addresses of nodes: '))
-  variables:
-  - name: reserved # inclusive ranges, as in internal/config/pool_nodes.go
+  variables: # each reads the ports once. An expression that costs too much fails, and the edit would pass
+  - name: reserved # as in internal/config/pool_nodes.go
     expression: >-
-      [[22, 22], [179, 179], [2379, 2382], [3784, 3784], [4784, 4784], [4789, 4789], [6081, 6081], [6443, 6444],
-      [7480, 7482], [7947, 7948], [8472, 8472], [9345, 9345], [10248, 10259]]
+      {22: true, 179: true, 2379: true, 2380: true, 2381: true, 2382: true, 3784: true, 4784: true, 4789: true,
+      6081: true, 6443: true, 6444: true, 7480: true, 7481: true, 7482: true, 7947: true, 7948: true, 8472: true,
+      9345: true, 10248: true, 10249: true, 10250: true, 10251: true, 10252: true, 10253: true, 10254: true,
+      10255: true, 10256: true, 10257: true, 10258: true, 10259: true}
+  - name: before
+    expression: oldObject.spec.ports.filter(p, p.port in variables.reserved)
+  - name: after
+    expression: object.spec.ports.filter(p, p.port in variables.reserved)
   - name: refused
-    expression: >-
-      object.spec.ports.filter(p, variables.reserved.exists(r, r[0] <= p.port && p.port <= r[1]) &&
-      !oldObject.spec.ports.exists(o, o.port == p.port && o.protocol == p.protocol))
+    expression: variables.after.filter(p, !variables.before.exists(o, o.port == p.port && o.protocol == p.protocol))
   validations:
   - expression: size(variables.refused) == 0
     reason: Forbidden

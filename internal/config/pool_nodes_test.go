@@ -68,11 +68,13 @@ func TestAdmissionPolicyHasTheReservedPorts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var ranges []string
+	var ports []string
 	for _, r := range reservedPorts {
-		ranges = append(ranges, fmt.Sprintf("[%d, %d]", r.first, r.last))
+		for port := r.first; port <= r.last; port++ {
+			ports = append(ports, fmt.Sprint(port, ": true"))
+		}
 	}
-	want := "[" + strings.Join(ranges, ", ") + "]"
+	want := "{" + strings.Join(ports, ", ") + "}"
 	if !strings.Contains(strings.Join(strings.Fields(string(policy)), " "), want) {
 		t.Errorf("%s does not have the list %s", file, want)
 	}
