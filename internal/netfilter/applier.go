@@ -8,7 +8,6 @@ package netfilter
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"heraldlb.io/herald/internal/ruleset"
@@ -21,8 +20,9 @@ type Applier struct {
 
 // written is a table that the kernel has.
 type written struct {
-	ruleset.Table
-	handle uint64 // the kernel gives each new table another one
+	contents
+	head   ruleset.Table // with only its first chain
+	handle uint64        // the kernel gives each new table another one
 }
 
 // Apply changes tables of the kernel in one transaction, and removes those that are absent. After an error, they are unchanged.
@@ -48,6 +48,47 @@ func (a *Applier) Apply(tables ...ruleset.Table) error {
 	return nil
 }
 
+// Extends reports whether parts of the tables that Apply has written have all of their hooks, and differ in no chain that exists.
+func (a *Applier) Extends(parts ...ruleset.Table) bool {
+	return !slices.ContainsFunc(parts, func(part ruleset.Table) bool {
+		was := a.written[part.Title()]
+		return !was.canBecome(part) || !was.hasRulesOf(part)
+	})
+}
+
+// Amend is like Apply for parts of the tables that it has written, and costs only as much as these. It deletes nothing but the
+// keys in Set.Without. Sets with Ranges must be complete. After an error, only Apply works.
+func (a *Applier) Amend(parts ...ruleset.Table) error {
+	c := &conn{}
+	defer c.close()
+	err := a.amend(c, parts)
+	if err != nil {
+		clear(a.written)
+	}
+	return err
+}
+
+func (a *Applier) amend(c *conn, parts []ruleset.Table) error {
+	if err := a.check(c); err != nil {
+		return err
+	}
+	var b batch
+	for _, part := range parts {
+		was := a.written[part.Title()]
+		if !was.canBecome(part) {
+			return fmt.Errorf("nftables' table %s must be written as a whole", part.Title())
+		}
+		b.amend(was.contents, part)
+	}
+	if err := c.commit(&b); err != nil {
+		return fmt.Errorf("change nftables' tables named %s: %w", parts[0].Name, err)
+	}
+	for _, part := range parts {
+		a.written[part.Title()].add(part)
+	}
+	return nil
+}
+
 // Check returns an error if a table is no longer what Apply has written. The reload of a firewall can remove it, replace it with
 // a saved one, or add the rules of a saved one.
 func (a *Applier) Check() error {
@@ -57,19 +98,20 @@ func (a *Applier) Check() error {
 }
 
 func (a *Applier) check(c *conn) error {
-	for _, t := range a.written {
+	for _, was := range a.written {
+		t := was.head
 		if t.Absent() {
 			continue
 		}
-		handle, err := c.handle(t.Table)
+		handle, err := c.handle(t)
 		if err != nil {
 			return fmt.Errorf("read nftables' table %s: %w", t.Title(), err)
 		}
-		rules, err := c.countRules(t.Table, t.Chains[0].Name)
+		rules, err := c.countRules(t, t.Chains[0].Name)
 		if err != nil {
 			return fmt.Errorf("read nftables' table %s: %w", t.Title(), err)
 		}
-		if handle != t.handle || rules != len(t.Chains[0].Rules) {
+		if handle != was.handle || rules != len(was.chains[t.Chains[0].Name].Rules) {
 			return fmt.Errorf("another program has changed nftables' table %s", t.Title())
 		}
 	}
@@ -77,22 +119,23 @@ func (a *Applier) check(c *conn) error {
 }
 
 // write writes the tables. Those that cannot be updated are replaced, and keep their memory if that is asked for.
-func (a *Applier) write(c *conn, tables []ruleset.Table, keepMemory bool) error {
+func (a *Applier) write(c *conn, tables []ruleset.Table, keepMemory bool) (err error) {
 	var b batch
-	var fresh []ruleset.Table
-	for _, t := range tables {
+	next := make([]written, len(tables))
+	for i, t := range tables {
 		was, known := a.written[t.Title()]
+		is := &next[i]
+		is.head = ruleset.Table{Family: t.Family, Name: t.Name, Chains: slices.Clone(t.Chains[:min(len(t.Chains), 1)])}
 		switch {
-		case t.Absent() && known && was.Absent():
+		case t.Absent() && known && was.head.Absent():
 		case t.Absent():
 			b.deleteTable(t)
-		case known && canUpdate(was.Table, t):
-			b.update(was.Table, t)
+		case was.canBecome(t):
+			is.contents, is.handle = b.update(was.contents, t), was.handle
 		default:
-			if err := b.replace(c, t, keepMemory); err != nil {
+			if is.contents, err = b.replace(c, t, keepMemory); err != nil {
 				return err
 			}
-			fresh = append(fresh, t)
 		}
 	}
 	if err := c.commit(&b); err != nil {
@@ -101,32 +144,15 @@ func (a *Applier) write(c *conn, tables []ruleset.Table, keepMemory bool) error 
 	if a.written == nil {
 		a.written = map[string]written{}
 	}
-	for _, t := range tables {
-		a.written[t.Title()] = written{t, a.written[t.Title()].handle}
-	}
-	for _, t := range fresh {
-		handle, err := c.handle(t)
-		if err != nil {
-			return err
+	for _, is := range next {
+		if isFresh := is.handle == 0 && !is.head.Absent(); isFresh {
+			if is.handle, err = c.handle(is.head); err != nil {
+				return err
+			}
 		}
-		a.written[t.Title()] = written{t, handle}
+		a.written[is.head.Title()] = is
 	}
 	return nil
-}
-
-// canUpdate reports whether one table can become the other in place. The kernel changes neither the type of a set nor a hook.
-func canUpdate(was, is ruleset.Table) bool {
-	sets, chains := setsOf(was), chainsOf(was)
-	otherType := func(s ruleset.Set) bool {
-		old, exists := sets[s.Name]
-		old.Elements, s.Elements = nil, nil
-		return exists && !reflect.DeepEqual(old, s)
-	}
-	otherHook := func(c ruleset.Chain) bool {
-		old, exists := chains[c.Name]
-		return exists && old.Hook != c.Hook
-	}
-	return !was.Absent() && !slices.ContainsFunc(is.Sets, otherType) && !slices.ContainsFunc(is.Chains, otherHook)
 }
 
 // Try returns an error if the kernel refuses a table. It adds the table and removes it in the same transaction.
@@ -135,7 +161,7 @@ func Try(t ruleset.Table) error {
 	defer c.close()
 	var b batch
 	b.addTable(t)
-	b.update(ruleset.Table{}, t)
+	b.update(contents{}, t)
 	b.deleteTable(t)
 	return c.commit(&b)
 }

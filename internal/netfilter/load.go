@@ -43,6 +43,8 @@ func fieldsOf(expression ruleset.Expression) []*ruleset.Field {
 		return []*ruleset.Field{e}
 	case ruleset.Concat:
 		return e
+	case ruleset.Both:
+		return slices.Concat(fieldsOf(e.First), fieldsOf(e.Second))
 	case ruleset.Masked:
 		return fieldsOf(e.Field)
 	case ruleset.Inverted:
@@ -72,6 +74,9 @@ func (c *compiler) loadInto(register uint32, expression ruleset.Expression) (tak
 			taken += c.loadInto(register+taken, f)
 		}
 		return taken
+	case ruleset.Both:
+		taken = c.loadInto(register, e.First)
+		return taken + c.loadInto(register+taken, e.Second)
 	case ruleset.Masked:
 		taken = c.loadInto(register, e.Field)
 		c.emit(mask(register, e.Mask.Bytes))

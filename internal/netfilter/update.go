@@ -11,81 +11,100 @@ import (
 	"heraldlb.io/herald/internal/ruleset"
 )
 
-// update adds the differences between two tables. Things are created before references to them, and deleted after.
-func (b *batch) update(was, is ruleset.Table) {
-	b.create(was, is)
-	oldSets, oldChains := setsOf(was), chainsOf(was)
-	for _, s := range is.Sets {
-		removed, added := changedElements(oldSets[s.Name].Elements, s.Elements)
+// update adds the differences between what a table has and what it is to have, and returns the latter. Things are created before
+// references to them, and deleted after.
+func (b *batch) update(was contents, t ruleset.Table) contents {
+	is := contentsOf(t)
+	t.Sets = slices.Clone(t.Sets)
+	for i, s := range t.Sets {
+		t.Sets[i].Without = missing(was.sets[s.Name], is.sets[s.Name])
+	}
+	b.amend(was, t)
+	b.deleteUnused(t, was, is)
+	return is
+}
+
+// missing returns the keys that a set no longer has.
+func missing(was, is setContents) (keys []ruleset.Value) {
+	for key := range was.data {
+		if _, stays := is.data[key]; !stays {
+			keys = append(keys, ruleset.Value{Bytes: key})
+		}
+	}
+	return keys
+}
+
+// amend adds what is new or different in a part of a table.
+func (b *batch) amend(was contents, part ruleset.Table) {
+	b.create(was, part)
+	for _, s := range part.Sets {
+		removed, added := changedElements(was.sets[s.Name], s)
 		if s.Ranges && len(removed) > 0 { // adjacent ranges have elements with the same key
-			b.flushSet(is, s.Name)
+			b.flushSet(part, s.Name)
 			removed, added = nil, s.Elements
 		}
-		b.elements(unix.NFT_MSG_DELSETELEM, is, s, 0, removed)
-		b.elements(unix.NFT_MSG_NEWSETELEM, is, s, 0, added)
+		b.elements(unix.NFT_MSG_DELSETELEM, part, s, 0, removed)
+		b.elements(unix.NFT_MSG_NEWSETELEM, part, s, 0, added)
 	}
-	for _, c := range is.Chains {
-		old, exists := oldChains[c.Name]
+	for _, c := range part.Chains {
+		old, exists := was.chains[c.Name]
 		if reflect.DeepEqual(old.Rules, c.Rules) {
 			continue
 		}
 		if exists {
-			b.flushChain(is, c.Name)
+			b.flushChain(part, c.Name)
 		}
 		for _, r := range c.Rules {
-			b.addRule(is, c.Name, r)
+			b.addRule(part, c.Name, r)
 		}
 	}
-	b.deleteUnused(was, is)
 }
 
 // create adds the counters, chains and sets that are new. They are empty.
-func (b *batch) create(was, is ruleset.Table) {
-	oldSets, oldChains := setsOf(was), chainsOf(was)
-	for _, name := range is.Counters {
-		if !slices.Contains(was.Counters, name) {
-			b.counter(unix.NFT_MSG_NEWOBJ, is, name)
+func (b *batch) create(was contents, t ruleset.Table) {
+	for _, name := range t.Counters {
+		if !was.counters[name] {
+			b.counter(unix.NFT_MSG_NEWOBJ, t, name)
 		}
 	}
-	for _, c := range is.Chains {
-		if _, exists := oldChains[c.Name]; !exists {
-			b.addChain(is, c)
+	for _, c := range t.Chains {
+		if _, exists := was.chains[c.Name]; !exists {
+			b.addChain(t, c)
 		}
 	}
-	for _, s := range is.Sets {
-		if _, exists := oldSets[s.Name]; !exists {
-			b.addSet(is, s, 0)
+	for _, s := range t.Sets {
+		if _, exists := was.sets[s.Name]; !exists {
+			b.addSet(t, s, 0)
 		}
 	}
 }
 
-// deleteUnused deletes the chains, sets and counters that the table no longer has.
-func (b *batch) deleteUnused(was, is ruleset.Table) {
-	sets, chains := setsOf(is), chainsOf(is)
+// deleteUnused deletes the chains, sets and counters that a table no longer has.
+func (b *batch) deleteUnused(t ruleset.Table, was, is contents) {
 	var unused []string
-	for _, c := range was.Chains {
-		if _, stays := chains[c.Name]; !stays {
-			b.flushChain(is, c.Name)
-			unused = append(unused, c.Name)
+	for name := range was.chains {
+		if _, stays := is.chains[name]; !stays {
+			b.flushChain(t, name)
+			unused = append(unused, name)
 		}
 	}
-	for _, s := range was.Sets {
-		if _, stays := sets[s.Name]; !stays {
-			b.deleteSet(is, s.Name)
+	for name := range was.sets {
+		if _, stays := is.sets[name]; !stays {
+			b.deleteSet(t, name)
 		}
 	}
 	for _, name := range unused {
-		b.deleteChain(is, name)
+		b.deleteChain(t, name)
 	}
-	for _, name := range was.Counters {
-		if !slices.Contains(is.Counters, name) {
-			b.counter(unix.NFT_MSG_DELOBJ, is, name)
+	for name := range was.counters {
+		if !is.counters[name] {
+			b.counter(unix.NFT_MSG_DELOBJ, t, name)
 		}
 	}
 }
 
 // replace writes a table, whatever the kernel has. With keepMemory, the dynamic sets keep the elements that the kernel has.
-func (b *batch) replace(c *conn, t ruleset.Table, keepMemory bool) error {
+func (b *batch) replace(c *conn, t ruleset.Table, keepMemory bool) (contents, error) {
 	memory := ruleset.Table{Family: t.Family, Name: t.Name}
 	for _, s := range t.Sets {
 		if keepMemory && s.Dynamic() {
@@ -95,23 +114,22 @@ func (b *batch) replace(c *conn, t ruleset.Table, keepMemory bool) error {
 	if len(memory.Sets) == 0 {
 		b.deleteTable(t)
 		b.addTable(t)
-		b.update(ruleset.Table{}, t)
-		return nil
+		return b.update(contents{}, t), nil
 	}
-	found, err := c.outline(t)
+	outline, err := c.outline(t)
 	if err != nil {
-		return err
+		return contents{}, err
 	}
+	found := contentsOf(outline)
 	b.addTable(t)
-	b.deleteUnused(found, memory)
-	b.update(ruleset.Table{}, t)
-	foundSets := setsOf(found)
+	b.deleteUnused(t, found, contentsOf(memory))
+	is := b.update(contents{}, t)
 	for _, s := range memory.Sets {
-		if _, exists := foundSets[s.Formerly]; exists {
+		if _, exists := found.sets[s.Formerly]; exists {
 			err = errors.Join(err, b.takeOver(c, t, s))
 		}
 	}
-	return err
+	return is, err
 }
 
 // takeOver adds the elements that the kernel has under the former name of a set.
@@ -127,39 +145,24 @@ func (b *batch) takeOver(c *conn, t ruleset.Table, s ruleset.Set) error {
 }
 
 // changedElements returns what to remove from a set, and what to add then.
-func changedElements(was, is []ruleset.Element) (removed, added []ruleset.Element) {
-	if slices.Equal(was, is) {
-		return nil, nil
+func changedElements(was setContents, is ruleset.Set) (removed, added []ruleset.Element) {
+	if len(was.data) == 0 {
+		return nil, is.Elements
 	}
-	unused := make(map[ruleset.Element]bool, len(was))
-	for _, e := range was {
-		unused[e] = true
-	}
-	for _, e := range is {
-		if unused[e] {
-			delete(unused, e)
-		} else {
-			added = append(added, e)
+	for _, key := range is.Without {
+		if _, exists := was.data[key.Bytes]; exists {
+			removed = append(removed, ruleset.Element{Key: key})
 		}
 	}
-	for e := range unused {
-		removed = append(removed, ruleset.Element{Key: e.Key})
+	for _, e := range is.Elements {
+		data, exists := was.data[e.Key.Bytes]
+		if exists && data == e.Data {
+			continue
+		}
+		if exists {
+			removed = append(removed, ruleset.Element{Key: e.Key})
+		}
+		added = append(added, e)
 	}
 	return removed, added
-}
-
-func setsOf(t ruleset.Table) map[string]ruleset.Set {
-	out := make(map[string]ruleset.Set, len(t.Sets))
-	for _, s := range t.Sets {
-		out[s.Name] = s
-	}
-	return out
-}
-
-func chainsOf(t ruleset.Table) map[string]ruleset.Chain {
-	out := make(map[string]ruleset.Chain, len(t.Chains))
-	for _, c := range t.Chains {
-		out[c.Name] = c
-	}
-	return out
 }

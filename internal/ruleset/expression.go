@@ -15,6 +15,7 @@ type Expression interface {
 func (*Field) expression()   {}
 func (Value) expression()    {}
 func (Concat) expression()   {}
+func (Both) expression()     {}
 func (Masked) expression()   {}
 func (Inverted) expression() {}
 func (Hash) expression()     {}
@@ -25,6 +26,11 @@ func (Mapped) expression()   {}
 type Concat []*Field
 
 func (c Concat) String() string { return join(c, " . ") }
+
+// Both is a key of two parts that need not be fields.
+type Both struct{ First, Second Expression }
+
+func (b Both) String() string { return fmt.Sprintf("%s . %s", b.First, b.Second) }
 
 // Masked is a field with only some of its bits. It cannot be the key of a set, because versions of nft disagree about its type.
 type Masked struct {

@@ -156,6 +156,8 @@ type Set struct {
 	Formerly string
 	Comment  string
 	Elements []Element
+	// Without are keys that the set must not have. They matter only if it lists just some of its Elements.
+	Without []Value
 }
 
 // Element is an element of a set or map.
