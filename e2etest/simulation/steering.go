@@ -14,6 +14,7 @@ type container struct {
 func newContainer() *container { return &container{changed: make(chan struct{}, 1)} }
 
 func (c *container) Steer(steering.Table)     {}
+func (c *container) Change(steering.Change)   {}
 func (c *container) Count(bool)               {}
 func (c *container) Changed() <-chan struct{} { return c.changed }
 

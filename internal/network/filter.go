@@ -22,6 +22,14 @@ func (f AddressFilter) Or(other AddressFilter) AddressFilter {
 	return f
 }
 
+// Xor returns the addresses about which two filters disagree.
+func (f AddressFilter) Xor(other AddressFilter) AddressFilter {
+	for i := range f {
+		f[i] ^= other[i]
+	}
+	return f
+}
+
 // MayHave reports whether an address may have been added.
 func (f *AddressFilter) MayHave(addr netip.Addr) bool {
 	bit := bitOf(addr)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/go-kit/log"
@@ -123,6 +124,41 @@ func TestDrainResetsConnectionsOnlyOnRequestAndAfterTheLastAddress(t *testing.T)
 	p.ring.(*fakeRing).heard = []gossip.Claim{{Addr: shopAddress, Node: "n2", Epoch: 9}}
 	expect("the drain is an ordinary one", "true", false)
 	expect("the user asks", cluster.DrainAndReset, true)
+}
+
+func TestContainerGetsOnlyTheAddressesThatChange(t *testing.T) {
+	p := newPodLoop(t, 200)
+	p.AnswerPings(&fakePings{})
+	added := netip.MustParseAddr("10.0.9.9")
+	serve := func(svc cluster.Service) {
+		p.source.Give(cluster.News{Services: map[types.NamespacedName]cluster.Service{key("new"): svc}})
+	}
+	claim := func(addr netip.Addr, node string) {
+		p.ring.(*fakeRing).heard = []gossip.Claim{{Addr: addr, Node: node, Epoch: 9}}
+	}
+	for _, step := range []struct {
+		story string
+		do    func()
+		addr  netip.Addr
+		want  *steering.Entry
+	}{
+		{"this node gets a new Service", func() { serve(anywhere(added.String())); claim(added, "n1") }, added, &steering.Entry{Served: true, Pinged: true}},
+		{"it is deleted", func() { serve(cluster.Service{}) }, added, nil},
+		{"an address moves away", func() { claim(shopAddress, "n2") }, shopAddress, &steering.Entry{UDP: true}},
+		{"its connections linger", func() { p.container.status.Lingering.Add(shopAddress) }, shopAddress, &steering.Entry{
+			UDP: true, Kept: &steering.Pods{Listed: []netip.Addr{clustertest.PodAddress("a")}},
+		}},
+	} {
+		p.container.tables, p.container.changed = 0, nil
+		step.do()
+		p.step()
+		if p.container.tables > 0 || !slices.Equal(p.container.changed, []netip.Addr{step.addr}) {
+			t.Errorf("%s: the container gets %d whole tables, and changes of %v", step.story, p.container.tables, p.container.changed)
+		}
+		if got := p.container.table.Entry(step.addr); !got.Equal(step.want) {
+			t.Errorf("%s: it has %+v, want %+v", step.story, got, step.want)
+		}
+	}
 }
 
 // Allocated bytes stand for the cost, because times vary.

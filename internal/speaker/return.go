@@ -3,7 +3,6 @@ package speaker
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -12,22 +11,6 @@ import (
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 )
-
-// returnPath says for which addresses answers leave by the way that the requests came, and on which interfaces requests arrive.
-func (s *shared) returnPath(addresses map[netip.Addr]string) (out steering.Return) {
-	c := s.state.Config
-	out.Interfaces = s.entries()
-	if slices.ContainsFunc(c.L2Advertisements, func(a config.L2Advertisement) bool { return a.Routed }) ||
-		slices.ContainsFunc(c.BGPAdvertisements, func(a config.BGPAdvertisement) bool { return a.Routed }) {
-		for addr := range addresses {
-			if s.state.Routed(addr) {
-				out.Routed = append(out.Routed, addr)
-			}
-		}
-		slices.SortFunc(out.Routed, netip.Addr.Compare)
-	}
-	return out
-}
 
 // entries returns the interfaces on which requests arrive.
 func (s *shared) entries() (names []string) {

@@ -2,7 +2,6 @@ package speaker
 
 import (
 	"maps"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -18,6 +17,8 @@ import (
 type Steering interface {
 	// Steer replaces the table.
 	Steer(steering.Table)
+	// Change changes some of its addresses.
+	Change(steering.Change)
 	// Count starts or stops counting the connections that this node serves.
 	Count(connections bool)
 	// Preflight sets the addresses whose traffic is to be tested, because they would leave this node by choice.
@@ -42,9 +43,8 @@ type steeringPart struct {
 
 // keptBy says to which addresses this node may have kept connections.
 type keptBy struct {
-	lingering network.AddressFilter
-	draining  bool
-	ends      bool // see steering.Table.EndsKept
+	serving.Keeping
+	ends bool // see steering.Table.EndsKept
 }
 
 // SteerBy makes the loop steer connections to the nodes that serve them. It must be called right before Run.
@@ -96,34 +96,13 @@ func (s *steeringPart) update(c *changes) time.Time {
 	leaving := s.routes.WantsPreflight()
 	maps.Copy(leaving, s.owner.WantsPreflight())
 	s.driver.Preflight(leaving)
-	due := !s.wake.IsZero() && !c.now.Before(s.wake)
 	status := s.status()
 	s.returned = s.returned || len(status.Returned.Interfaces) > 0
-	if status.PortsElsewhere != nil && s.serving.SetPortsElsewhere(*status.PortsElsewhere) {
-		due = true
-	}
-	if due || c.steering || c.ring || c.moved || c.Nodes != nil || c.Config != nil || s.changesTable(c) {
-		s.serving.SetExits(s.published.exits)
-		t, wake := s.serving.Update(c.now)
-		s.wake, s.published.served = wake, t.Served
-		t.Egress, s.egress = s.serving.Egress(t.Links, c.now)
-		s.relays = len(t.Egress.Addresses) > 0
-		if s.pings {
-			t.Pinged = slices.SortedFunc(maps.Keys(s.arriving()), netip.Addr.Compare)
-		}
-		t.Return = s.returnPath(t.Addresses)
-		t.Neighbors = s.serving.Neighbors(t.Links, t.Return.Interfaces)
-		t.Paths = s.serving.Paths(t, s.likelyEntries())
-		s.steer(t)
-	}
+	portsChanged := status.PortsElsewhere != nil && s.serving.SetPortsElsewhere(*status.PortsElsewhere)
+	s.updateTable(c, portsChanged)
 	s.updateKept()
 	s.published.steering = s.status()
 	return s.wake
-}
-
-// changesTable reports whether the changes of Services need another table. Most changes of endpoints do not.
-func (s *steeringPart) changesTable(c *changes) bool {
-	return len(c.Services) > 0 && (s.changesEgress(c) || !s.serving.IsCurrent(s.table, c.addresses, c.now))
 }
 
 // changesEgress reports whether a Service has changed whose pods use its address, or did so on this node.
@@ -139,7 +118,7 @@ func (s *steeringPart) changesEgress(c *changes) bool {
 
 // updateCount has the container count the connections of this node while a user may wait for that.
 func (s *steeringPart) updateCount() {
-	if draining := s.keptBy().draining; draining != s.drained {
+	if draining := s.keptBy().Draining; draining != s.drained {
 		s.drained = draining
 		s.driver.Count(false) // an earlier count must not end a drain
 	}
@@ -148,7 +127,7 @@ func (s *steeringPart) updateCount() {
 
 // mayStopSoon reports whether this node is drained or cordoned.
 func (s *steeringPart) mayStopSoon() bool {
-	return s.keptBy().draining || s.state.Nodes[s.node].Cordoned
+	return s.keptBy().Draining || s.state.Nodes[s.node].Cordoned
 }
 
 // leave tells the container which connections to reset if the node shuts down.
@@ -157,7 +136,7 @@ func (s *steeringPart) leave(bgp.Departure) { s.updateKept() }
 func (s *steeringPart) keptBy() keptBy {
 	n := s.state.Nodes[s.node]
 	ends := n.Annotations[cluster.AnnotationDrain] == cluster.DrainAndReset && !s.attracts()
-	return keptBy{s.status().Lingering, s.draining || n.Draining, ends}
+	return keptBy{serving.Keeping{Lingering: s.status().Lingering, Draining: s.draining || n.Draining}, ends}
 }
 
 // attracts reports whether this node announces any address for itself.
@@ -168,21 +147,6 @@ func (s *steeringPart) attracts() bool {
 		}
 	}
 	return len(s.routes.Routes()) > 0
-}
-
-// updateKept updates the last table if this node keeps the connections to other addresses.
-func (s *steeringPart) updateKept() {
-	if len(s.table.Addresses) > 0 && s.kept != s.keptBy() {
-		s.steer(s.table)
-	}
-}
-
-// steer completes a table, and passes it to the container.
-func (s *steeringPart) steer(t steering.Table) {
-	s.kept = s.keptBy()
-	t.Kept, t.EndsKept = s.serving.Kept(t, s.kept.lingering, s.kept.draining), s.kept.ends
-	s.table = t
-	s.driver.Steer(t)
 }
 
 func (s *steeringPart) renewHealth(h *network.Health) {

@@ -25,10 +25,17 @@ type fakeSteering struct {
 	leaving steering.Leaving
 	status  steering.Status
 	table   steering.Table
+	tables  int // how often it was replaced
+	changed []netip.Addr
 	counts  bool
 }
 
-func (s *fakeSteering) Steer(t steering.Table)       { s.table = t }
+func (s *fakeSteering) Change(c steering.Change) {
+	s.table.Put(c.Entries)
+	s.table.Paths, s.changed = c.Paths, append(s.changed, c.Entries.Addresses()...)
+}
+
+func (s *fakeSteering) Steer(t steering.Table)       { s.table, s.tables = t.Clone(), s.tables+1 }
 func (s *fakeSteering) Count(on bool)                { s.counts = on }
 func (s *fakeSteering) Preflight(l steering.Leaving) { s.leaving = l }
 func (s *fakeSteering) Status() steering.Status      { return s.status }

@@ -1,6 +1,8 @@
 package steering
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,17 +13,18 @@ import (
 // third with a hundred.
 const Buckets = 1024
 
-// fewBuckets is their number for nodes with weights. There can be such a set for each Service, and the kernel's table has
+// weightedBuckets is their number for nodes with weights. There can be such a set for each Service, and the kernel's table has
 // an entry for each bucket.
-const fewBuckets = Buckets / 4
+const weightedBuckets = Buckets / 4
 
-// BucketsOf returns the number of buckets for a set of nodes.
-func BucketsOf(nodes []Node) int {
-	if len(nodes) > 0 && nodes[0].Weight > 0 {
-		return fewBuckets
-	}
-	return Buckets
-}
+// The numbers of buckets for [Evenly], and the most nodes for which they are used. A node gets at most a third more than its share.
+const (
+	fewestBuckets, fewestNodes = 12, 6
+	fewBuckets, fewNodes       = 48, 16
+)
+
+// BucketCounts are all numbers of buckets that a set of nodes can have.
+var BucketCounts = []int{fewestBuckets, fewBuckets, weightedBuckets, Buckets}
 
 // maxWeight limits the effect of a weight, and the time that it takes.
 const maxWeight = 64
@@ -33,13 +36,18 @@ type Node struct {
 	Weight int
 }
 
+func (n Node) weight() int { return min(max(n.Weight, 1), maxWeight) }
+
 // Serving returns the serving node of each bucket, as an index into nodes, or nil without nodes. The order of the nodes
 // does not matter. If a node is removed, only its buckets move. If one is added, only its share moves.
 func Serving(nodes []Node) []int {
 	if len(nodes) == 0 {
 		return nil
 	}
-	out := make([]int, BucketsOf(nodes))
+	out := make([]int, Buckets)
+	if nodes[0].Weight > 0 {
+		out = out[:weightedBuckets]
+	}
 	for b := range out {
 		out[b] = servingOf(b*Buckets/len(out), nodes)
 	}
@@ -51,7 +59,7 @@ func servingOf(bucket int, nodes []Node) (node int) {
 	var best uint64
 	for i, n := range nodes {
 		from := election.HashName(n.Name)
-		for replica := range min(max(n.Weight, 1), maxWeight) {
+		for replica := range n.weight() {
 			r := rank(from, bucket, replica)
 			if r > best || r == best && strings.Compare(n.Name, nodes[node].Name) < 0 {
 				best, node = r, i
@@ -59,6 +67,58 @@ func servingOf(bucket int, nodes []Node) (node int) {
 		}
 	}
 	return node
+}
+
+// Evenly is like Serving, with few buckets for few nodes. Chance would spread these badly, so each node gets a fixed number. Therefore
+// a change can also move some buckets between nodes that stay. Only TCP is sure to survive that.
+func Evenly(nodes []Node) []int {
+	weights := 0
+	for _, n := range nodes {
+		weights += n.weight()
+	}
+	buckets := fewBuckets
+	switch {
+	case len(nodes) == 0 || len(nodes) > fewNodes:
+		return Serving(nodes)
+	case weights <= fewestNodes:
+		buckets = fewestBuckets
+	}
+	type wish struct {
+		rank         uint64
+		bucket, node int
+	}
+	wishes := make([]wish, 0, buckets*len(nodes))
+	for i, n := range nodes {
+		from := election.HashName(n.Name)
+		for b := range buckets {
+			wishes = append(wishes, wish{rank(from, b, 0), b, i})
+		}
+	}
+	slices.SortFunc(wishes, func(x, y wish) int { return cmp.Compare(y.rank, x.rank) })
+	out, left := slices.Repeat([]int{Nobody}, buckets), apportion(buckets, nodes)
+	for _, w := range wishes {
+		if out[w.bucket] == Nobody && left[w.node] > 0 {
+			out[w.bucket] = w.node
+			left[w.node]--
+		}
+	}
+	return out
+}
+
+// apportion returns how many buckets each node gets. The next bucket always goes to the node with the fewest for its weight.
+func apportion(buckets int, nodes []Node) []int {
+	out := make([]int, len(nodes))
+	for range buckets {
+		next := 0
+		for i, n := range nodes {
+			fewer := cmp.Compare(out[i]*nodes[next].weight(), out[next]*n.weight())
+			if cmp.Or(fewer, strings.Compare(n.Name, nodes[next].Name)) < 0 {
+				next = i
+			}
+		}
+		out[next]++
+	}
+	return out
 }
 
 // rank must be the same in all versions. Otherwise, nodes would disagree about the serving node during an update.

@@ -74,3 +74,58 @@ func BenchmarkServing(b *testing.B) {
 		Serving(ns)
 	}
 }
+
+func TestFewNodesGetEvenSharesOfFewBuckets(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 2000 {
+		nodes, weights := numbered(1+random.IntN(fewNodes)), 0
+		for i := range nodes {
+			nodes[i].Weight = 1 + random.IntN(1+random.IntN(3))
+			weights += nodes[i].Weight
+		}
+		serving, got := Evenly(nodes), make([]int, len(nodes))
+		for _, i := range serving {
+			got[i]++
+		}
+		for i, n := range nodes {
+			if share := float64(len(serving)*n.Weight) / float64(weights); got[i] == 0 || float64(got[i]) > share+1 {
+				t.Fatalf("%v get %v of the buckets", nodes, got)
+			}
+		}
+		shuffled := slices.Clone(nodes)
+		random.Shuffle(len(nodes), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
+		for b, i := range Evenly(shuffled) {
+			if shuffled[i] != nodes[serving[b]] {
+				t.Fatalf("bucket %d of %v depends on their order", b, nodes)
+			}
+		}
+	}
+	if got := len(Evenly(numbered(3))); got != fewestBuckets {
+		t.Errorf("three nodes have %d buckets", got)
+	}
+}
+
+// A connection whose bucket moves is searched for as long as it lasts.
+func TestFewBucketsMoveLittleMoreThanTheyMust(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, count := range []int{2, 3, 4, 5, 8, 15} {
+		const rounds = 200
+		moved := 0.0
+		for range rounds {
+			var more []Node
+			for _, i := range random.Perm(100)[:count+1] {
+				more = append(more, Node{Name: fmt.Sprint("n", i)})
+			}
+			before, after := Evenly(more[:count]), Evenly(more)
+			for b := range before {
+				if before[b] != after[b] {
+					moved += 1 / float64(len(before)*rounds)
+				}
+			}
+		}
+		if least := 1 / float64(count+1); moved > least+0.15 {
+			t.Errorf("a node joins %d others, and %.2f of the buckets move: %.2f must", count, moved, least)
+		}
+		t.Log(count, moved)
+	}
+}

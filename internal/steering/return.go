@@ -1,9 +1,6 @@
 package steering
 
-import (
-	"net/netip"
-	"slices"
-)
+import "net/netip"
 
 // Return says for which connections the answers leave by the way that the requests came: by the same interface, to the
 // same router. Without it, they follow the routes of the node, which usually lead to one default router, and the
@@ -17,15 +14,17 @@ type Return struct {
 	Withheld bool `json:"-"`
 }
 
-// Returned returns the addresses whose answers are to leave by the way that the requests came, in any order.
-func (t Table) Returned() (out []netip.Addr) {
+// Returned yields the addresses whose answers are to leave by the way that the requests came, in any order.
+func (t Table) Returned(yield func(netip.Addr) bool) {
 	for addr := range t.Addresses {
-		if _, routed := slices.BinarySearchFunc(t.Return.Routed, addr, netip.Addr.Compare); !routed {
-			out = append(out, addr)
+		if !has(t.Return.Routed, addr) && !yield(addr) {
+			return
 		}
 	}
-	return out
 }
+
+// ReturnsAny reports whether there are such addresses.
+func (t Table) ReturnsAny() bool { return len(t.Addresses) > len(t.Return.Routed) }
 
 // Returned is what the kernel does of a Return.
 type Returned struct {

@@ -21,6 +21,9 @@ type Search struct {
 	Last string `json:",omitempty"`
 }
 
+// IsEmpty reports whether the Search names no node.
+func (s Search) IsEmpty() bool { return len(s.Ask)+len(s.Copy) == 0 && s.Last == "" }
+
 // FlowTimeouts say how long the kernel keeps the entry of a UDP flow after a packet.
 type FlowTimeouts struct {
 	Young  time.Duration // until the flow has gone on after a reply

@@ -1,13 +1,12 @@
 package steering
 
 import (
-	"fmt"
-	"hash/fnv"
 	"net/netip"
 	"slices"
 	"strconv"
 	"time"
 
+	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
 )
 
@@ -18,11 +17,12 @@ type Table struct {
 	Nodes []string
 	// Links are the interfaces of this node on which packets for the addresses arrive.
 	Links []Link
-	// Sets are the sets of serving nodes, by [Set.Name].
+	// Sets are the sets of serving nodes, by [Set.Name]. While any address has one, there can be some that none has.
 	Sets map[string]Set
 	// Addresses are all addresses that the cluster announces, with the name of their set or EntryNode.
 	Addresses map[netip.Addr]string
 	// Searches say which nodes this one asks for connections that it does not know. An address that no other node holds has none.
+	// They are sorted by their nodes.
 	Searches []Search
 	// UDP are those of the Addresses that have other UDP ports than that of DNS; sorted.
 	UDP []netip.Addr `json:",omitempty"`
@@ -50,6 +50,9 @@ type Table struct {
 	Flushed bool `json:"-"`
 	// Age is the time since the speaker last sent or renewed the Table. The rules expire that much sooner. The container sets it.
 	Age time.Duration `json:"-"`
+	// Amended means that the Table differs from the one before only in the addresses Changed. The container sets both.
+	Amended bool         `json:"-"`
+	Changed []netip.Addr `json:"-"`
 	// RewrittenAt is a node that has seen the network rewrite packets, or empty. If there is one, the entry node serves new
 	// TCP connections, unless they have session affinity.
 	RewrittenAt string `json:",omitempty"`
@@ -66,10 +69,7 @@ type Table struct {
 }
 
 // HasUDP reports whether an address is in UDP.
-func (t Table) HasUDP(addr netip.Addr) bool {
-	_, has := slices.BinarySearchFunc(t.UDP, addr, netip.Addr.Compare)
-	return has
-}
+func (t Table) HasUDP(addr netip.Addr) bool { return has(t.UDP, addr) }
 
 // LacksSpeaker reports whether nobody updates the rules of a node at present.
 func (t Table) LacksSpeaker(node string) bool {
@@ -87,13 +87,17 @@ const EntryNode = ""
 
 // Set contains the nodes that serve the same addresses.
 type Set struct {
-	Nodes []Node
+	// Nodes serve all other traffic than that of TCP and UDP below. If they are nil, the entry node does.
+	Nodes []Node `json:",omitempty"`
 	// TCP and UDP are the nodes that serve new connections and flows instead; nil if these are Nodes. They can change often, because
 	// searches find the established ones. SCTP associations would move.
 	TCP, UDP []Node `json:",omitempty"`
 	// ByClient: one node serves all connections of a client, as session affinity requires.
-	ByClient bool
+	ByClient bool `json:",omitempty"`
 }
+
+// IsEmpty reports whether the set has no nodes, so that the entry node serves all traffic.
+func (s Set) IsEmpty() bool { return len(s.Nodes)+len(s.TCP)+len(s.UDP) == 0 }
 
 // ForTCP returns the nodes that serve new TCP connections.
 func (s Set) ForTCP() []Node {
@@ -113,9 +117,17 @@ func (s Set) ForUDP() []Node {
 
 // Name returns a name that depends only on the content of the set.
 func (s Set) Name() string {
-	h := fnv.New64a()
-	fmt.Fprint(h, s)
-	return strconv.FormatUint(h.Sum64(), 36)
+	var sum uint64
+	if s.ByClient {
+		sum = 1
+	}
+	for _, nodes := range [][]Node{s.Nodes, s.TCP, s.UDP} {
+		sum = election.Mix(sum + uint64(len(nodes)))
+		for _, n := range nodes {
+			sum = election.Mix(sum^election.HashName(n.Name)) + uint64(n.Weight)
+		}
+	}
+	return strconv.FormatUint(sum, 36)
 }
 
 // Link is an interface of this node, with the other nodes on its network.

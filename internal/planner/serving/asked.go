@@ -71,7 +71,7 @@ func (s *Planner) Paths(t steering.Table, entries []string) (out []steering.Path
 		var asked []string
 		for _, one := range t.Searches {
 			hasFamily := slices.ContainsFunc(one.Addresses, isOfFamily)
-			serves := slices.ContainsFunc(one.Addresses, func(a netip.Addr) bool { return t.Served[a] && isOfFamily(a) })
+			serves := hasFamily && slices.ContainsFunc(one.Addresses, func(a netip.Addr) bool { return isOfFamily(a) && t.Served[a] })
 			for _, node := range one.Ask {
 				if serves || hasFamily && t.LacksSpeaker(node) {
 					asked = append(asked, node)

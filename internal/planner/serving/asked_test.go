@@ -165,8 +165,7 @@ func TestFormerOwnerIsAskedWhileClientsMayHaveItsMAC(t *testing.T) {
 func TestPodsOfKeptConnectionsAreListedInAnyCondition(t *testing.T) {
 	p, _ := withManagement(t)
 	p.SetService(shop, clustertest.WithPods(plannertest.Service("shop", "Cluster", vip), "a@n1", "b@n2?", "c@n3!"))
-	table, _ := p.Update(epoch)
-	if got := p.Kept(table, network.AddressFilter{}, true)[vipAddr].Listed; len(got) != 3 {
+	if got := p.Kept(vipAddr, true, Keeping{Draining: true}).Listed; len(got) != 3 {
 		t.Errorf("the pods are %v, want all three", got)
 	}
 }
@@ -220,7 +219,7 @@ func TestConnectionsAreKeptOnlyWhileOtherNodesGetTheNewOnes(t *testing.T) {
 	} {
 		p.Owner = func(netip.Addr) string { return c.owner }
 		table, _ := p.Update(epoch)
-		if _, kept := p.Kept(table, c.lingering, c.draining)[vipAddr]; kept != c.kept {
+		if kept := p.Kept(vipAddr, table.Served[vipAddr], Keeping{c.lingering, c.draining}) != nil; kept != c.kept {
 			t.Errorf("%s: connections are kept: %t", c.story, kept)
 		}
 	}

@@ -130,10 +130,6 @@ func TestDNSIsNeverSearchedFor(t *testing.T) {
 	if len(table.UDP)+len(table.FlowSearches) > 0 {
 		t.Errorf("the table has UDP for %v, and the searches %v", table.UDP, table.FlowSearches)
 	}
-	p.SetService(shop, withUDP(443, "a@n2"))
-	if p.IsCurrent(table, map[netip.Addr]struct{}{vipAddr: {}}, epoch) {
-		t.Error("the table counts as current after the Service has got another port")
-	}
 }
 
 // A flow that began on n3 breaks if an entry node sends it to a node that does not ask n3 yet.

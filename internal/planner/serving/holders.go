@@ -37,7 +37,6 @@ type holders struct {
 	flows  flowHolders
 	owner  string
 	cached map[string]time.Time // former owners, and until when clients may have their MAC addresses
-	asked  string               // the last search, see askedIn
 }
 
 // receiving is which nodes get new traffic for an address, and which did until a moment ago.
@@ -66,9 +65,11 @@ func (r *receiving) update(receivers []string, peers map[string]peer, now time.T
 	if r.former == nil {
 		r.former = map[string]time.Time{}
 	}
-	for _, node := range r.receivers {
-		if _, stays := slices.BinarySearch(receivers, node); !stays {
-			r.former[node] = now
+	if !slices.Equal(r.receivers, receivers) {
+		for _, node := range r.receivers {
+			if _, stays := slices.BinarySearch(receivers, node); !stays {
+				r.former[node] = now
+			}
 		}
 	}
 	r.receivers = receivers
@@ -81,70 +82,31 @@ func (r *receiving) update(receivers []string, peers map[string]peer, now time.T
 	}
 }
 
-// search finds the holders of the addresses of one table.
+// search finds the holders of addresses, while the nodes stay as they are.
 type search struct {
 	*Planner
 	silent    []string            // peers with rules and without a current report: they can have connections to any address
 	returned  []string            // peers that have returned within catchUpTime
-	lingering []string            // peers that have reported connections or UDP flows
+	lingering []lingerer          // peers that have reported connections or UDP flows
 	routed    map[string][]string // see selected, by the indices of the advertisements
+	classes   map[classKey]*class
+	// uniform means that each peer is asked alike for all addresses of a class.
+	uniform bool
 }
 
-// addSearches adds to a table for which addresses this node gets connections, and which nodes it asks for those that it does not know.
-func (s *Planner) addSearches(t *steering.Table, now time.Time, soon func(time.Time)) {
-	f := s.newSearch(now, soon)
-	maps.DeleteFunc(s.holders, func(addr netip.Addr, _ *holders) bool { return len(s.cluster.Holders[addr]) == 0 })
-	t.Served = map[netip.Addr]bool{}
-	connections, flows := searches{index: map[string]int{}}, searches{index: map[string]int{}}
-	for _, addr := range slices.SortedFunc(maps.Keys(t.Addresses), netip.Addr.Compare) {
-		if s.holders[addr] == nil {
-			s.holders[addr] = &holders{cached: map[string]time.Time{}}
-		}
-		h, set := s.holders[addr], t.Sets[t.Addresses[addr]]
-		h.setOwner(s.Owner(addr), s.peers, now, soon)
-		h.update(f.receivers(addr, set), s.peers, now, soon)
-		if slices.Contains(h.receivers, t.Self) {
-			t.Served[addr] = true
-		}
-		one := f.among(addr, h)
-		h.asked = askedIn(one)
-		connections.add(addr, one)
-		if s.cluster.PodsOf(addr).Protocols.UDP {
-			t.UDP = append(t.UDP, addr)
-			h.flows.update(t.Self, f.flowReceivers(addr, h, set), s.peers, now, soon)
-			flows.add(addr, f.flowsAmong(addr, h.flows, one))
-		}
-	}
-	t.Searches, t.FlowSearches = connections.all, flows.all
-}
-
-// searches groups addresses by the nodes that are asked for them.
-type searches struct {
-	all   []steering.Search
-	index map[string]int // into all, see askedIn
-}
-
-func (s *searches) add(addr netip.Addr, one steering.Search) {
-	if len(one.Ask)+len(one.Copy) == 0 && one.Last == "" {
-		return
-	}
-	nodes := askedIn(one)
-	at, known := s.index[nodes]
-	if !known {
-		at, s.index[nodes] = len(s.all), len(s.all)
-		s.all = append(s.all, one)
-	}
-	s.all[at].Addresses = append(s.all[at].Addresses, addr)
-}
-
-// askedIn returns a key that searches with the same nodes share.
-func askedIn(s steering.Search) string {
-	return strings.Join(s.Ask, " ") + "/" + strings.Join(s.Copy, " ") + "/" + s.Last
+type lingerer struct {
+	node  string
+	holds network.AddressFilter
 }
 
 func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
-	f := search{Planner: s, routed: map[string][]string{}}
+	f := search{Planner: s, routed: map[string][]string{}, classes: map[classKey]*class{}, uniform: true}
+	withoutRules := 0
 	for name, p := range s.peers {
+		if p.rules == network.NoRules {
+			withoutRules++
+		}
+		f.uniform = f.uniform && !p.cutOff && withoutRules <= 1
 		trusted := p.reports && now.Sub(p.returned) >= returnTime
 		if p.reports && now.Sub(p.returned) < catchUpTime {
 			f.returned = append(f.returned, name)
@@ -155,28 +117,54 @@ func (s *Planner) newSearch(now time.Time, soon func(time.Time)) search {
 		if p.rules == network.PassingRules || p.rules.Answer() && !trusted {
 			f.silent = append(f.silent, name)
 		} else if p.holds() != (network.AddressFilter{}) {
-			f.lingering = append(f.lingering, name)
+			f.lingering = append(f.lingering, lingerer{name, p.holds()})
 		}
 	}
 	return f
 }
 
 // among returns how to search the other holders of an address.
-func (f search) among(addr netip.Addr, h *holders) (out steering.Search) {
-	nodes := slices.AppendSeq(slices.Concat(h.receivers, f.silent), maps.Keys(h.former))
+func (f search) among(addr netip.Addr, h *holders, c *class) steering.Search {
+	further := slices.DeleteFunc(f.further(addr, h), func(node string) bool {
+		_, receives := slices.BinarySearch(c.receivers, node)
+		return receives
+	})
+	key := strings.Join(further, " ")
+	out, known := c.searches[key]
+	if !known {
+		out = f.asking(addr, h, slices.Concat(c.receivers, further))
+	}
+	if f.uniform && c.searches != nil {
+		c.searches[key] = out
+	}
+	return out
+}
+
+// further returns the nodes that may have connections to an address for other reasons than its class; sorted.
+func (f search) further(addr netip.Addr, h *holders) []string {
+	nodes := slices.AppendSeq(slices.Clone(f.silent), maps.Keys(h.former))
+	if h.owner != "" {
+		nodes = append(nodes, h.owner)
+	}
 	if h.owner == f.cluster.Self { // their clients come here next
 		nodes = slices.AppendSeq(nodes, maps.Keys(h.cached))
 	}
 	if len(f.returned) > 0 && f.cluster.AllNodes(addr) {
 		nodes = append(nodes, f.returned...)
 	}
-	for _, node := range f.lingering {
-		if held := f.peers[node].holds(); held.MayHave(addr) {
-			nodes = append(nodes, node)
+	for _, l := range f.lingering {
+		if l.holds.MayHave(addr) {
+			nodes = append(nodes, l.node)
 		}
 	}
 	slices.Sort(nodes)
-	for _, node := range slices.Compact(nodes) {
+	return slices.Compact(nodes)
+}
+
+// asking returns the search among some nodes.
+func (f search) asking(addr netip.Addr, h *holders, nodes []string) (out steering.Search) {
+	slices.Sort(nodes)
+	for _, node := range nodes {
 		switch p := f.peers[node]; {
 		case !f.isAsked(node, addr):
 		case p.rules.Answer():
@@ -201,23 +189,22 @@ func (f search) left(node string, h *holders) time.Time {
 }
 
 // withEndpoints returns the nodes with endpoints for an address whose externalTrafficPolicy is Local; sorted.
-func (f search) withEndpoints(addr netip.Addr) (out []string) {
-	for _, key := range f.cluster.Holders[addr] {
-		out = slices.AppendSeq(out, maps.Keys(f.cluster.Services[key].Of(addr).Nodes))
+func (s *Planner) withEndpoints(addr netip.Addr) (out []string) {
+	for _, key := range s.cluster.Holders[addr] {
+		out = slices.AppendSeq(out, maps.Keys(s.cluster.Services[key].Of(addr).Nodes))
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
 }
 
-// receivers returns the nodes that can get new connections to an address; sorted. set serves the address together. The result must
+// receivers returns the nodes that can get new connections to an address, apart from its owner; sorted. The result must
 // follow from what all nodes know: a node that finds itself here reports no connections, and relies on the others to ask it.
-func (f search) receivers(addr netip.Addr, set steering.Set) []string {
+func (f search) receivers(addr netip.Addr, servers []steering.Node) []string {
 	out := slices.Clone(f.announcers(addr))
-	if owner := f.Owner(addr); owner != "" {
-		out = append(out, owner)
-	}
-	for _, n := range set.Nodes { // not only those for TCP and UDP: SCTP and nodes with earlier versions use them all
-		out = append(out, n.Name)
+	if f.cluster.AllNodes(addr) {
+		for _, n := range servers { // not only those for TCP and UDP: SCTP and nodes with earlier versions use them all
+			out = append(out, n.Name)
+		}
 	}
 	slices.Sort(out)
 	return slices.Compact(out)

@@ -9,19 +9,18 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// Kept returns the addresses of a Table whose connections on this node would have ended without steering, with their pods. These
-// are the lingering ones, and all on a node that is drained.
-func (s *Planner) Kept(t steering.Table, lingering network.AddressFilter, draining bool) map[netip.Addr]steering.Pods {
-	if !draining && lingering == (network.AddressFilter{}) {
-		return nil
+// Keeping says to which addresses this node may have connections that would have ended without steering.
+type Keeping struct {
+	Lingering network.AddressFilter // of those that it does not serve
+	Draining  bool                  // all
+}
+
+// Kept returns the pods of an address if this node may keep connections to it, or nil.
+func (s *Planner) Kept(addr netip.Addr, served bool, k Keeping) *steering.Pods {
+	if k.Draining || !served && k.Lingering.MayHave(addr) {
+		return new(s.podsOf(addr))
 	}
-	kept := map[netip.Addr]steering.Pods{}
-	for addr := range t.Addresses {
-		if draining || t.Lingers(addr) && lingering.MayHave(addr) {
-			kept[addr] = s.podsOf(addr)
-		}
-	}
-	return kept
+	return nil
 }
 
 func (s *Planner) podsOf(addr netip.Addr) (pods steering.Pods) {

@@ -78,7 +78,7 @@ func servedBy(t steering.Table, addr netip.Addr) string {
 		return "entry node"
 	}
 	out := ""
-	for _, n := range t.Sets[i].Nodes {
+	for _, n := range t.Sets[i].ForTCP() {
 		out += fmt.Sprintf("%s:%d ", n.Name, n.Weight)
 	}
 	if t.Sets[i].ByClient {

@@ -2,6 +2,7 @@ package serving
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -12,23 +13,55 @@ import (
 
 // SetOf returns the nodes that serve an address together: of those that could own it or announce it by BGP, the ones that serve it best.
 // The set is empty if this node serves the connections that reach it.
-func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) (set steering.Set) {
-	if !s.cluster.AllNodes(addr) {
-		return s.awayFromCordon(addr, settled)
+func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) steering.Set {
+	return s.setOf(addr, s.cluster.PodsOf(addr), s.servers(addr, settled))
+}
+
+// servers returns the nodes that may be in the set of an address, sorted.
+func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out []steering.Node) {
+	may := func(node string) bool { return settled[node] }
+	if self := s.cluster.Self; !s.cluster.AllNodes(addr) {
+		may = func(node string) bool {
+			c, _ := s.cluster.Router(addr, node)
+			return settled[node] && c.Unfit() == election.Fit
+		}
+		if !s.cluster.Nodes[self].Cordoned || !s.cluster.HasPeer(self) || !may(self) {
+			return nil
+		}
 	}
-	for _, c := range s.best(addr, func(node string) bool { return settled[node] }) {
+	for _, c := range s.best(addr, may) {
 		node := steering.Node{Name: c.Node}
 		for _, key := range s.cluster.Holders[addr] {
 			node.Weight += s.cluster.Services[key].Of(addr).Nodes[c.Node] // 0 if any node can serve the address
 		}
-		set.Nodes = append(set.Nodes, node)
+		out = append(out, node)
 	}
-	pods := s.cluster.PodsOf(addr)
-	set.ByClient = pods.Affinity
-	if safest := s.safest(addr, pods, set.Nodes); !slices.Equal(safest, set.Nodes) {
+	return out
+}
+
+func (s *Planner) setOf(addr netip.Addr, pods cluster.Pods, servers []steering.Node) steering.Set {
+	if !s.cluster.AllNodes(addr) {
+		return s.awayFromCordon(addr, pods, servers)
+	}
+	set := steering.Set{Nodes: servers, ByClient: pods.Affinity}
+	if safest := s.safest(addr, pods, servers); !slices.Equal(safest, servers) {
 		set.TCP = safest
 	}
 	return s.alsoForUDP(set, pods.Protocols)
+}
+
+// forRules returns a set with only what the traffic of its address needs. TCP needs few buckets, and other protocols many.
+func (s *Planner) forRules(set steering.Set, pods cluster.Pods) steering.Set {
+	isByEndpoints := set.TCP == nil && len(set.Nodes) > 0 && set.Nodes[0].Weight > 0
+	if isByEndpoints && !set.ByClient && s.cluster.FindsFlows { // some earlier rules are not asked for their connections
+		set.TCP = set.Nodes
+	}
+	has := pods.Protocols
+	needsNodes := set.TCP == nil || has.SCTP || (has.UDP || has.DNS) && set.UDP == nil
+	if !needsNodes {
+		set.Nodes = nil
+	}
+	return set
 }
 
 // alsoForUDP makes the nodes for TCP serve UDP too, if searches find the flows that have begun elsewhere.
@@ -40,27 +73,18 @@ func (s *Planner) alsoForUDP(set steering.Set, has cluster.Protocols) steering.S
 }
 
 // awayFromCordon returns the set with which this node passes on new connections and flows from routers while it is cordoned. Routers
-// still use it for addresses with other traffic, and if they have no other route.
-func (s *Planner) awayFromCordon(addr netip.Addr, settled map[string]bool) steering.Set {
+// still use it for addresses with other traffic, and if they have no other route. Like routers, it ignores where the pods are, so
+// that all addresses have the same set.
+func (s *Planner) awayFromCordon(addr netip.Addr, pods cluster.Pods, servers []steering.Node) steering.Set {
 	self := s.cluster.Self
-	announces := func(node string) bool {
-		c, _ := s.cluster.Router(addr, node)
-		return settled[node] && c.Unfit() == election.Fit
-	}
-	if !s.cluster.Nodes[self].Cordoned || !s.cluster.HasPeer(self) || !announces(self) {
-		return steering.Set{}
-	}
-	var all []steering.Node
-	for _, c := range s.best(addr, announces) {
-		all = append(all, steering.Node{Name: c.Node})
-	}
-	pods := s.cluster.PodsOf(addr)
-	safest := s.safest(addr, pods, all)
 	isSelf := func(n steering.Node) bool { return n.Name == self }
-	if pods.Affinity || !slices.ContainsFunc(all, isSelf) || slices.ContainsFunc(safest, isSelf) {
+	if pods.Affinity || !slices.ContainsFunc(servers, isSelf) || slices.ContainsFunc(s.safest(addr, pods, servers), isSelf) {
 		return steering.Set{}
 	}
-	return s.alsoForUDP(steering.Set{Nodes: []steering.Node{{Name: self, Weight: 1}}, TCP: safest}, pods.Protocols)
+	others := slices.DeleteFunc(slices.Clone(servers), isSelf)
+	others, _ = prefer(others, func(node string) bool { return !s.cluster.Nodes[node].Cordoned })
+	set := steering.Set{Nodes: []steering.Node{{Name: self, Weight: 1}}, TCP: weighted(others, func(string) int { return 1 })}
+	return s.alsoForUDP(set, pods.Protocols)
 }
 
 // safest returns those of some nodes whose connections are least likely to end before their pod: the nodes with pods, and of
@@ -86,7 +110,7 @@ func (s *Planner) safest(addr netip.Addr, pods cluster.Pods, all []steering.Node
 	if len(nodes) == len(all) {
 		return all
 	}
-	return weighted(nodes, func(string) int { return 1 }) // see steering.BucketsOf
+	return weighted(nodes, func(string) int { return 1 }) // so that they have fewer buckets
 }
 
 // forAffinity is safest for clients with session affinity. Each change of the result gives some of them another pod, so neither
@@ -101,7 +125,11 @@ func (s *Planner) forAffinity(addr netip.Addr, pods cluster.Pods, all []steering
 
 // prefer returns the nodes that have a property, or all if none has it.
 func prefer(all []steering.Node, has func(node string) bool) (nodes []steering.Node, found bool) {
-	nodes = slices.DeleteFunc(slices.Clone(all), func(n steering.Node) bool { return !has(n.Name) })
+	for _, n := range all {
+		if has(n.Name) {
+			nodes = append(nodes, n)
+		}
+	}
 	if len(nodes) == 0 {
 		return all, false
 	}
@@ -118,8 +146,12 @@ func weighted(nodes []steering.Node, weight func(node string) int) (out []steeri
 // best returns the members that serve an address best, of those that may.
 func (s *Planner) best(addr netip.Addr, may func(node string) bool) (out []election.Candidate) {
 	best := 0
-	for name := range s.cluster.Members {
-		if !may(name) {
+	names := maps.Keys(s.cluster.Members)
+	if s.cluster.ReachOf(addr) == cluster.ReachSome {
+		names = slices.Values(s.withEndpoints(addr))
+	}
+	for name := range names {
+		if _, isMember := s.cluster.Members[name]; !isMember || !may(name) {
 			continue
 		}
 		c := s.cluster.Server(addr, name)

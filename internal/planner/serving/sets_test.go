@@ -2,8 +2,7 @@ package serving
 
 import (
 	"fmt"
-	"net/netip"
-	"reflect"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/plannertest"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // steeringNodes returns the planner of the first of three nodes that steer, and have a router.
@@ -54,7 +54,7 @@ func TestNodesWithPodsServeTCPAndUDP(t *testing.T) {
 		for _, kind := range []string{"L2Advertisement", "BGPAdvertisement"} {
 			p := steeringNodes(t, kind+" all {distribution: AllNodes, "+c.setting+"}", c.cordoned)
 			svc := plannertest.Service("shop", "Cluster", vip)
-			svc.Spec.Ports = []corev1.ServicePort{{Port: 443}, {Port: 443, Protocol: "UDP"}}
+			svc.Spec.Ports = []corev1.ServicePort{{Port: 443}, {Port: 443, Protocol: "UDP"}, {Port: 443, Protocol: "SCTP"}}
 			svc.Spec.TrafficDistribution, svc.Spec.SessionAffinity = c.spec.TrafficDistribution, c.spec.SessionAffinity
 			p.SetService(shop, clustertest.WithPods(svc, strings.Fields(c.pods)...))
 			table, _ := p.Update(epoch)
@@ -72,13 +72,15 @@ func TestCordonedNextHopPassesOnNewConnections(t *testing.T) {
 		policy                corev1.ServiceExternalTrafficPolicy
 		want                  string // the nodes for SCTP and for TCP
 	}{
-		{"the pod is elsewhere", "a@n3", "n1", "Cluster", "[{n1 1}] [{n3 1}]"},
+		{"the pod is elsewhere", "a@n3", "n1", "Cluster", "[{n1 1}] [{n2 1} {n3 1}]"},
 		{"the pod is here", "a@n1", "n1", "Cluster", "[] []"},
 		{"connections stay with its own pod", "a@n1 b@n3", "n1", "Local", "[] []"},
 		{"another node is cordoned", "a@n3", "n2", "Cluster", "[] []"},
 	} {
 		p := steeringNodes(t, "BGPAdvertisement all {}", c.cordoned)
-		p.SetService(shop, clustertest.WithPods(plannertest.Service("shop", c.policy, vip), strings.Fields(c.pods)...))
+		svc := plannertest.Service("shop", c.policy, vip)
+		svc.Spec.Ports = []corev1.ServicePort{{Port: 443}, {Port: 443, Protocol: "SCTP"}}
+		p.SetService(shop, clustertest.WithPods(svc, strings.Fields(c.pods)...))
 		table, _ := p.Update(epoch)
 		if set := table.Sets[table.Addresses[vipAddr]]; fmt.Sprint(set.Nodes, set.TCP) != c.want {
 			t.Errorf("%s: n1 has the set %v, want %s", c.story, set, c.want)
@@ -86,25 +88,45 @@ func TestCordonedNextHopPassesOnNewConnections(t *testing.T) {
 	}
 }
 
-func TestTableIsCurrentOnlyIfAnUpdateWouldNotChangeIt(t *testing.T) {
-	for _, advertisement := range []string{"L2Advertisement a {}", "L2Advertisement a {distribution: AllNodes}", "BGPAdvertisement a {}"} {
-		p, spared := steeringNodes(t, advertisement, ""), 0
+func TestCordonNeedsOneSet(t *testing.T) {
+	p := steeringNodes(t, "BGPAdvertisement all {}", "n1")
+	for i, pods := range []string{"a@n2", "a@n3", "a@n2 b@n3", "a@n1 b@n2"} {
+		svc := plannertest.Service(fmt.Sprint("s", i), "Cluster", fmt.Sprint("192.0.2.", 100+i))
+		p.SetService(plannertest.Key(svc.Name), clustertest.WithPods(svc, strings.Fields(pods)...))
+	}
+	if table, _ := p.Update(epoch); len(table.Sets) != 1 || slices.Contains(slices.Collect(maps.Values(table.Addresses)), steering.EntryNode) {
+		t.Errorf("the addresses %v have the sets %v", table.Addresses, table.Sets)
+	}
+}
+
+// Earlier builds divide the buckets of Set.Nodes in the same way, so an upgrade moves none of this traffic.
+func TestOnlyTCPHasFewBuckets(t *testing.T) {
+	const local, all, withPods = "[{n1 1} {n2 2}]", "[{n1 0} {n2 0} {n3 0}]", "[{n1 1} {n2 1}]"
+	for _, c := range []struct {
+		policy       corev1.ServiceExternalTrafficPolicy
+		protocol     corev1.Protocol
+		earlierRules bool
+		tcp, udp     string
+		others       string
+	}{
+		{policy: "Cluster", protocol: "TCP", tcp: withPods, udp: "[]", others: "[]"},
+		{policy: "Cluster", protocol: "UDP", tcp: withPods, udp: withPods, others: "[]"},
+		{policy: "Cluster", protocol: "UDP", earlierRules: true, tcp: withPods, udp: "[]", others: all},
+		{policy: "Cluster", protocol: "SCTP", tcp: withPods, udp: "[]", others: all},
+		{policy: "Local", protocol: "TCP", tcp: local, udp: "[]", others: "[]"},
+		{policy: "Local", protocol: "TCP", earlierRules: true, tcp: "[]", udp: "[]", others: local},
+		{policy: "Local", protocol: "UDP", tcp: local, udp: "[]", others: local},
+	} {
+		p := steeringNodes(t, "L2Advertisement all {distribution: AllNodes}", "")
+		members := slices.Collect(maps.Values(p.Members))
+		members[0].Health.SeesEarlierRules = c.earlierRules
+		p.SetMembers(members)
+		svc := plannertest.Service("shop", c.policy, vip)
+		svc.Spec.Ports = []corev1.ServicePort{{Port: 443, Protocol: c.protocol}}
+		p.SetService(shop, clustertest.WithPods(svc, "a@n1", "b@n2", "c@n2"))
 		table, _ := p.Update(epoch)
-		for _, policy := range []corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"} {
-			for _, pods := range []string{"a@n1", "b@n1", "b@n1 c@n2", "b@n1? c@n2", "", "d@n3"} {
-				p.SetService(shop, clustertest.WithPods(plannertest.Service("shop", policy, vip), strings.Fields(pods)...))
-				current := p.IsCurrent(table, map[netip.Addr]struct{}{vipAddr: {}}, epoch)
-				next, _ := p.Update(epoch)
-				if current && !reflect.DeepEqual(table, next) {
-					t.Errorf("%s, policy %s, pods %q: the table counts as current, and changes", advertisement, policy, pods)
-				}
-				if table = next; current {
-					spared++
-				}
-			}
-		}
-		if spared == 0 {
-			t.Errorf("%s: each change needs an update", advertisement)
+		if set := table.Entry(vipAddr).Set; fmt.Sprint(set.TCP, set.UDP, set.Nodes) != fmt.Sprint(c.tcp, " ", c.udp, " ", c.others) {
+			t.Errorf("%+v: the set is %+v", c, set)
 		}
 	}
 }

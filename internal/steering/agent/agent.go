@@ -1,6 +1,6 @@
 // Package agent lets a speaker change the kernel's packet filter without the right to do so. The speaker sends a
-// steering.Table to a second process, which has that right and does nothing else. They use a Unix socket, with a line
-// of JSON per message. Each can be restarted without the other.
+// steering.Table and its changes to a second process, which has that right and does nothing else. They use a Unix socket, with a
+// line of JSON per message. Each can be restarted without the other.
 package agent
 
 import (
@@ -16,6 +16,8 @@ const renewInterval = 5 * time.Second
 // request is a speaker's message. Without a Table, it renews the rules of the last one, unless it is Early.
 type request struct {
 	Table *steering.Table `json:"table,omitempty"`
+	// Change changes the last Table instead.
+	Change *steering.Change `json:"change,omitempty"`
 	// Early means that the rules need no renewal yet. That takes a transaction, for which the answer would wait.
 	Early bool `json:"early,omitempty"`
 	// Count requests the Connections. With Recount, the result of an earlier reading is not enough.
@@ -57,7 +59,8 @@ type response struct {
 
 // Kernel changes the kernel's packet filter. *nft.Driver implements most of it.
 type Kernel interface {
-	// Apply replaces the Table. Errors with a known cause are a steering.Fault, like those of Return.
+	// Apply replaces the Table. Errors with a known cause are a steering.Fault, like those of Return. What the Table says about
+	// addresses is valid only until the next Apply. Methods that run at the same time as others get a copy.
 	Apply(steering.Table) error
 	// Inherits reports whether the kernel steers with the rules of an earlier server.
 	Inherits() bool

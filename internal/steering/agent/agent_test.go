@@ -62,7 +62,7 @@ func (k *kernel) Apply(t steering.Table) error {
 	time.Sleep(k.slowness)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.applied = append(k.applied, t)
+	k.applied = append(k.applied, t.Clone())
 	return k.fails
 }
 
@@ -530,7 +530,7 @@ func TestCountersOfManyRulesAreReadSeldom(t *testing.T) {
 		k := &largeKernel{kernel: &kernel{}}
 		s := &server{kernel: k, renewed: time.Now()}
 		for range 12 { // a minute
-			if answer, err := s.apply(request{}); err != nil || answer.Packets.Steered["n2"] != 7 {
+			if answer, err := s.apply(request{}, difference{}); err != nil || answer.Packets.Steered["n2"] != 7 {
 				t.Errorf("%+v, %v", answer, err)
 			}
 			time.Sleep(renewInterval)

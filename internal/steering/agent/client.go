@@ -43,8 +43,8 @@ type Client struct {
 	metrics metrics
 
 	mu       sync.Mutex
-	table    *steering.Table
-	followed *steering.Table // the last one that the server has answered to
+	table    revisedTable
+	followed revision // the last one that the server has answered to
 	counts   bool
 	recount  bool // no request was sent since counts has changed
 	leaving  steering.Leaving
@@ -73,11 +73,17 @@ func NewClient(path string, logger log.Logger, reg prometheus.Registerer) *Clien
 // Steer replaces the Table.
 func (c *Client) Steer(t steering.Table) {
 	c.update(func() {
-		if c.table == nil || !reflect.DeepEqual(*c.table, t) {
-			c.table, c.answered.PortsElsewhere = &t, nil
+		if c.table.replace(t) {
+			c.answered.PortsElsewhere = nil
 			idle.Notify(c.wake)
 		}
 	})
+}
+
+// Change changes the Table of Steer.
+func (c *Client) Change(change steering.Change) {
+	c.update(func() { c.table.change(change) })
+	idle.Notify(c.wake)
 }
 
 // Count sets whether the connections that this node serves are counted every few seconds. A change discards the last count.
@@ -167,7 +173,7 @@ func (c *Client) aged() steering.Status {
 		message = fmt.Sprintf("the steering container does not run (%v)", c.gone)
 	}
 	mayHaveRules := s.Verdict.Works || len(s.Returned.Interfaces) > 0
-	s.Outdated = mayHaveRules && (age >= outdatedAfter || c.followed != nil && c.table != c.followed)
+	s.Outdated = mayHaveRules && (age >= outdatedAfter || c.followed != none && c.table.revision != c.followed)
 	s.Phase, s.Fault, s.Counted = steering.Silent, steering.Fault{Reason: v1beta1.ReasonContainerNotAnswering, Message: message}, false
 	return s
 }
@@ -192,7 +198,7 @@ func (c *Client) Run(ctx context.Context) {
 			return
 		}
 		c.update(func() {
-			if c.gone = err; c.table != nil {
+			if c.gone = err; c.table.revision != none {
 				c.owe()
 			}
 		})
@@ -215,13 +221,14 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 	renew := time.NewTicker(renewInterval)
 	defer renew.Stop()
 	out := json.NewEncoder(conn)
-	var sent *steering.Table
+	var sent revision
 	var failing time.Time // since when the kernel refuses; zero if it does not
 	var early bool        // see request
+	var hasEgress bool    // in the Table that the server has
 	for {
 		var soon <-chan time.Time
-		if r, due := c.nextRequest(sent); due {
-			r.Early = early
+		if r, next, due := c.nextRequest(sent); due {
+			r.Early, sent = early, next
 			asked := time.Now()
 			if err := out.Encode(r); err != nil {
 				return err
@@ -233,7 +240,7 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 			case answer = <-answers:
 			}
 			if r.Table != nil {
-				sent = r.Table
+				hasEgress = len(r.Table.Egress.Addresses) > 0
 			}
 			c.record(r, asked, answer, sent)
 			if refuses := answer.Fault.Exists() && answer.Fault != disabled || answer.Returned.Fault.Exists(); !refuses {
@@ -242,7 +249,7 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 				failing = time.Now()
 			}
 			// Other nodes wait for the ports before their pods use them.
-			portsWanted := sent != nil && len(sent.Egress.Addresses) > 0 && c.Status().PortsElsewhere == nil
+			portsWanted := hasEgress && c.Status().PortsElsewhere == nil
 			if portsWanted || answer.Unread || !failing.IsZero() && time.Since(failing) < retryTime {
 				soon = time.After(retryInterval)
 			}
@@ -275,29 +282,28 @@ func (c *Client) receive(conn net.Conn, answers chan<- response) error {
 	}
 }
 
-// nextRequest returns the request that follows the Table sent, and whether there is anything to ask yet.
-func (c *Client) nextRequest(sent *steering.Table) (r request, due bool) {
+// nextRequest returns the request that leads from the revision sent to the next one, and whether there is anything to ask yet.
+func (c *Client) nextRequest(sent revision) (r request, next revision, due bool) {
 	c.update(func() {
-		if c.table != sent {
-			r.Table = c.table
-		}
+		r.Table, r.Change = c.table.takeSince(sent)
+		next = c.table.revision
 		r.Count, r.Recount, r.Leaving, r.Ending = c.counts, c.recount, c.leaving, c.ending
 		c.recount = false
-		if due = c.table != nil || r.Ending != steering.Restart; due {
+		if due = next != none || r.Ending != steering.Restart; due {
 			c.owe()
 		}
 	})
-	return r, due
+	return r, next, due
 }
 
-// record evaluates the answer to a request. sent is the Table that the server has.
-func (c *Client) record(r request, asked time.Time, answer response, sent *steering.Table) {
+// record evaluates the answer to a request. sent is the revision that the server has.
+func (c *Client) record(r request, asked time.Time, answer response, sent revision) {
 	if r.Ending != steering.Restart {
 		idle.Notify(c.told)
 	}
 	c.update(func() {
 		// A server that has hung still lacks the changes since. Other nodes would give it traffic for which it has no rules.
-		if isBehind := c.table != sent && time.Since(asked) >= silentAfter; !isBehind {
+		if isBehind := c.table.revision != sent && time.Since(asked) >= silentAfter; !isBehind {
 			c.owed = time.Time{}
 		}
 		c.followed = sent
@@ -314,7 +320,7 @@ func (c *Client) record(r request, asked time.Time, answer response, sent *steer
 		}
 		if r.Table == nil {
 			s.PortsFull = portsFull(answer.PortUse)
-			if c.table == sent {
+			if sent >= c.table.replaced {
 				s.PortsElsewhere = answer.PortUse.Elsewhere
 			}
 		}

@@ -66,7 +66,7 @@ func (s *server) updatePortUse(ctx context.Context) {
 		case <-pause:
 		}
 		s.mu.Lock()
-		table, ranges := s.table, s.ranges
+		table, ranges := s.table.Clone(), s.ranges
 		s.mu.Unlock()
 		if pause = nil; len(table.Egress.Addresses) == 0 {
 			continue
@@ -93,7 +93,7 @@ func (s *server) updateLingering(ctx context.Context) {
 	var next time.Time // no reading before this time
 	for waitToRead(ctx, s.stopped, time.After(lingeringInterval), next) {
 		s.mu.Lock()
-		table, steers := s.table, !s.renewed.IsZero() && !s.fault.Exists()
+		table, steers := s.table.Clone(), !s.renewed.IsZero() && !s.fault.Exists()
 		s.mu.Unlock()
 		if !steers {
 			continue

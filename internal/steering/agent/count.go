@@ -47,7 +47,7 @@ func (s *server) updateCount(ctx context.Context) {
 // countOnce reads the kernel's table without the lock, so that no change waits for it.
 func (s *server) countOnce() {
 	s.mu.Lock()
-	table, round, flows := s.table, s.count.round, s.kernel.Flows()
+	table, round, flows := s.table.Clone(), s.count.round, s.kernel.Flows()
 	s.mu.Unlock()
 	connections, err := s.kernel.Count(table, flows)
 	if err != nil {

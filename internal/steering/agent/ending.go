@@ -28,7 +28,7 @@ func (s *server) stopsToo() bool {
 // leave does what is left after the speaker has ended.
 func (s *server) leave() error {
 	s.mu.Lock()
-	ending, table, keeps := s.ending, s.table, s.keepsConnections()
+	ending, table, keeps := s.ending, s.table.Clone(), s.keepsConnections()
 	s.mu.Unlock()
 	switch {
 	case ending == steering.Removal:
@@ -58,7 +58,7 @@ func (s *server) resetKept(ctx context.Context) {
 	var again <-chan time.Time
 	for waitToRead(ctx, s.podsChanged, again, next) {
 		s.mu.Lock()
-		table, keeps := s.table, s.keepsConnections()
+		table, keeps := s.table.Clone(), s.keepsConnections()
 		s.mu.Unlock()
 		if !keeps {
 			continue

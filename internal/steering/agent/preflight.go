@@ -65,7 +65,7 @@ func (s *server) testLeaving(ctx context.Context) {
 		case <-again:
 		}
 		s.mu.Lock()
-		table, due := s.table, s.leaving
+		table, due := s.table.Clone(), s.leaving
 		s.mu.Unlock()
 		if len(due) == 0 {
 			continue

@@ -8,7 +8,6 @@ import (
 
 	"github.com/go-kit/log/level"
 
-	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/idle"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -34,7 +33,7 @@ func (s *server) probe(ctx context.Context) {
 		}
 		again = nil
 		s.mu.Lock()
-		table, hasRules := s.table, len(s.table.Addresses) > 0 && !s.fault.Exists()
+		table, hasRules := s.table.Clone(), len(s.table.Addresses) > 0 && !s.fault.Exists()
 		s.mu.Unlock()
 		if !hasRules {
 			continue
@@ -121,14 +120,16 @@ func (s *server) probePaths(ctx context.Context) {
 // probeDuePaths sends one round of probes, and reports whether another must follow soon.
 func (s *server) probeDuePaths() (undecided bool) {
 	s.mu.Lock()
-	table, due, steers := s.table, s.paths.Due(time.Now()), s.judge.Works && !s.fault.Exists()
-	if s.isAlone() && len(table.Paths) > 0 {
-		due = slices.Concat(table.Paths, table.PathsToNeighbors()) // the neighbors show whether this node's own link works
+	due, steers := s.paths.Due(time.Now()), s.judge.Works && !s.fault.Exists()
+	if s.isAlone() && len(s.table.Paths) > 0 {
+		due = slices.Concat(s.table.Paths, s.table.PathsToNeighbors()) // the neighbors show whether this node's own link works
 	}
-	s.mu.Unlock()
 	if !steers || len(due) == 0 {
+		s.mu.Unlock()
 		return false
 	}
+	table := s.table.Only(s.table.ProbeAddresses())
+	s.mu.Unlock()
 	lost, err := s.kernel.ProbePaths(table, due)
 	if err != nil { // a firewall's reload has removed the tables
 		return false
@@ -170,29 +171,6 @@ func (s *server) concludePaths(probed, lost []steering.Path) {
 // becomingKnown is how long other nodes may need to learn that this one has begun to steer. Until then, they may not ask it for
 // its own connections, so it distributes no packets to them.
 const becomingKnown = 2 * steering.Settling
-
-// optionPause is the time between two attempts on a kernel that lacks an option. Each one makes the node run modprobe.
-const optionPause = time.Minute
-
-// applyTable gives the Table to the kernel. It steers only with rules that are known to work.
-func (s *server) applyTable() error {
-	if time.Now().Before(s.lacksUntil) {
-		return s.lacks
-	}
-	table := s.table
-	table.Skipped, table.Flushed, table.Age = s.paths.Skipped(), s.flushed, time.Since(s.renewed).Truncate(time.Second)
-	if !s.judge.Works {
-		table = table.Withhold()
-	} else if s.unknown {
-		table = table.Undistributed()
-	}
-	err := s.kernel.Apply(table)
-	s.unapplied = err != nil
-	if faultOf(err).Reason == v1beta1.ReasonKernelOptionMissing {
-		s.lacks, s.lacksUntil = err, time.Now().Add(optionPause)
-	}
-	return err
-}
 
 // verdict returns the verdict for the speaker. Without addresses, there are no rules that could be probed.
 func (s *server) verdict() steering.Verdict {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -194,9 +193,10 @@ func (s *server) handle(r request, news chan struct{}) response {
 	}
 	s.ending, s.speakers[news] = r.Ending, true
 	s.noteFlush()
-	answer, err := s.apply(r)
+	changed := s.follow(r)
+	answer, err := s.apply(r, changed)
 	answer.Fault, answer.Verdict, answer.NotAsked = faultOf(err), s.verdict(), steering.NotAsked(s.paths.Silent())
-	answer.Returned, answer.Flushed = s.applyReturn(), s.flushed
+	answer.Returned, answer.Flushed = s.applyReturn(changed), s.flushed
 	s.noteFaults(answer)
 	s.setLeaving(r.Leaving)
 	answer.Preflight = s.preflight
@@ -216,11 +216,11 @@ func (s *server) noteFlush() {
 }
 
 // applyReturn is called with the lock held.
-func (s *server) applyReturn() steering.Returned {
+func (s *server) applyReturn(changed difference) steering.Returned {
 	if !s.kernel.Returns() {
 		return steering.Returned{Off: true}
 	}
-	interfaces, err := s.kernel.Return(s.table)
+	interfaces, err := s.kernel.Return(changed.markIn(s.table))
 	return steering.Returned{Interfaces: interfaces, Fault: faultOf(err)}
 }
 
@@ -260,20 +260,14 @@ func faultOf(err error) (f steering.Fault) {
 }
 
 // apply is called with the lock held.
-func (s *server) apply(r request) (answer response, err error) {
+func (s *server) apply(r request, changed difference) (answer response, err error) {
 	if !s.kernel.Steers() {
-		if r.Table != nil {
-			s.table = *r.Table
-		}
 		return answer, disabled
 	}
 	hasTable, retries := r.Table != nil, s.fault.Exists() || s.unapplied
 	renew := !hasTable && (!r.Early || retries)
-	if renew || hasTable && !probedAlike(s.table, *r.Table) {
+	if renew {
 		idle.Notify(s.unprobed) // it waits for the lock
-	}
-	if hasTable {
-		s.setTable(*r.Table)
 	}
 	if len(s.paths) > 0 {
 		idle.Notify(s.pathsDue)
@@ -284,8 +278,11 @@ func (s *server) apply(r request) (answer response, err error) {
 	if renew {
 		s.renewed = time.Now()
 	}
-	if hasTable || retries || renew && s.renew() != nil {
+	switch {
+	case changed.all || retries || renew && s.renew() != nil:
 		err = s.applyTable()
+	case r.Change != nil:
+		err = s.applyChanged(changed)
 	}
 	if !hasTable {
 		answer.Packets = s.packets
@@ -301,30 +298,6 @@ func (s *server) apply(r request) (answer response, err error) {
 	answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
 	answer.Flows = s.kernel.Flows()
 	return answer, nil
-}
-
-// setTable replaces the Table, and wakes the goroutines whose work it changes.
-func (s *server) setTable(t steering.Table) {
-	if t.Lacks(s.table) {
-		idle.Notify(s.stuck)
-	}
-	if may := t.MayLinger(s.table); may != (network.AddressFilter{}) {
-		s.unread = s.unread.Or(may)
-		idle.Notify(s.stopped)
-		s.recount(s.count.wanted) // connections may have begun since the last count, and a drain ends with the last address
-	}
-	if !t.Egress.HasPortsOf(s.table.Egress) {
-		s.portUse.Elsewhere = nil
-		s.ranges++
-	}
-	if len(t.Kept) > 0 && (t.EndsKept != s.table.EndsKept || !reflect.DeepEqual(t.Kept, s.table.Kept)) {
-		idle.Notify(s.podsChanged)
-	}
-	s.table, s.paths = t, s.paths.Of(t, s.kernel.Asks)
-	s.renewed = time.Now()
-	if len(s.table.Egress.Addresses) > 0 {
-		idle.Notify(s.egress)
-	}
 }
 
 // renew extends the time for which the rules work, and reads their counters. They are as many as the cluster has nodes.

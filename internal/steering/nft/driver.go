@@ -22,11 +22,10 @@ type Driver struct {
 	// Lasting is how long the rules work after Apply or Renew.
 	Lasting time.Duration
 
-	applier netfilter.Applier
+	writer
 	kernel  rules.Kernel
 	tried   bool                  // which expressions the kernel has
 	applied steering.Table        // the last one
-	tables  []ruleset.Table       // for applied; nil if the kernel does not have them
 	flows   network.AddressFilter // the last result of Flows
 
 	priorities atomic.Pointer[map[steering.Path]uint32] // for applied; probes read them at any time
@@ -41,21 +40,19 @@ func (d *Driver) name() string { return cmp.Or(d.Table, "herald") }
 // nodes that are gone may be bypassed first. The first call replaces the tables of earlier processes.
 func (d *Driver) Apply(t steering.Table) (err error) {
 	if d.tables != nil && len(t.Sets) > manySets && t.Lacks(d.applied) {
-		_ = d.applier.Apply(rules.Bypassing(d.tables, d.applied, t)...) // the next Apply reports an error that lasts
+		_ = d.applier.Amend(rules.Bypass(d.tables[0], d.applied, t)) // the write below reports an error that lasts
 	}
-	d.tables = nil
-	if !d.tried {
-		if d.kernel, err = tryExpressions(d.kernel); err != nil {
-			return err
-		}
-		d.tried = true
-	}
-	if d.kernel, err = withSettings(d.kernel, t); err != nil {
+	kernel := d.kernel
+	if err := d.readKernel(t); err != nil {
+		d.tables = nil
 		return err
 	}
+	t.Amended = t.Amended && reflect.DeepEqual(kernel, d.kernel)
 	missedFlows := d.hasMissedFlows(t)
-	tables := rules.Steering(d.name(), t, d.kernel, time.Now().Add(d.Lasting-t.Age))
-	if err := d.applier.Apply(tables...); err != nil {
+	build := func(t steering.Table, deadline time.Time) []ruleset.Table {
+		return rules.Steering(d.name(), t, d.kernel, deadline)
+	}
+	if err := d.write(t, time.Now().Add(d.Lasting-t.Age), build); err != nil {
 		requirements := rules.SteeringRequirements(d.kernel)
 		if len(t.Egress.Pods) > 0 {
 			requirements = append(requirements, rules.EgressRequirement())
@@ -63,12 +60,24 @@ func (d *Driver) Apply(t steering.Table) (err error) {
 		return explain(err, requirements)
 	}
 	before := d.applied
-	d.applied, d.tables = t, tables
+	d.applied = t
 	d.priorities.Store(new(rules.Priorities(d.name(), t, d.kernel)))
 	if missedFlows {
 		err = d.catchUpOnFlows(t)
 	}
 	return errors.Join(err, conntrack.TranslateAgain(before, t))
+}
+
+// readKernel updates what the rules depend on beside the Table.
+func (d *Driver) readKernel(t steering.Table) (err error) {
+	if !d.tried {
+		if d.kernel, err = tryExpressions(d.kernel); err != nil {
+			return err
+		}
+		d.tried, d.kernel.Numbers = true, &rules.Numbering{}
+	}
+	d.kernel, err = withSettings(d.kernel, t)
+	return err
 }
 
 // Inherits reports whether the kernel steers with the tables of an earlier process.
@@ -86,10 +95,7 @@ func (d *Driver) Renew() error {
 	if d.tables == nil || !reflect.DeepEqual(kernel, d.kernel) {
 		return errors.New("the rules are for other interfaces, routes or timeouts")
 	}
-	if err := d.applier.Check(); err != nil {
-		return err
-	}
-	return d.applier.Apply(rules.Renewed(d.tables, time.Now().Add(d.Lasting))...)
+	return d.renew(time.Now().Add(d.Lasting))
 }
 
 // Packets returns how many packets the rules have sent to each node: those that the node serves, and those of

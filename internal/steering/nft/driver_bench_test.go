@@ -59,7 +59,7 @@ func BenchmarkApply(b *testing.B) {
 			}{{all, &first}, {one, &change}, {all, new(time.Duration)}, {less, &death}} {
 				began := time.Now()
 				if step.took == &death { // as Apply begins. From then on, packets go to other nodes
-					if err := d.applier.Apply(rules.Bypassing(d.tables, all, less)...); err != nil {
+					if err := d.applier.Amend(rules.Bypass(d.tables[0], all, less)); err != nil {
 						return err
 					}
 					avoided += time.Since(began)

@@ -592,7 +592,7 @@ func TestDeadNodeIsBypassedBeforeItsBucketsMove(t *testing.T) {
 	before := c.table("n1")
 	c.nodes = c.nodes[:2]
 	d := c.drivers["n1"]
-	c.in("n1", func() error { return d.applier.Apply(rules.Bypassing(d.tables, before, c.table("n1"))...) })
+	c.in("n1", func() error { return d.applier.Amend(rules.Bypass(d.tables[0], before, c.table("n1"))) })
 	if got := spread(c.connect(40)); got["n3"] > 0 || got["n2"] == 0 {
 		t.Errorf("connections are served by %v, want n1 and n2", got)
 	}

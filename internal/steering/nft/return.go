@@ -3,6 +3,7 @@ package nft
 import (
 	"errors"
 	"net/netip"
+	"reflect"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,10 +21,10 @@ type Return struct {
 	// Lasting is how long the rules work after Apply.
 	Lasting time.Duration
 
-	applier netfilter.Applier
-	ways    []rules.Way // by which answers leave
-	broken  bool        // the last probe has not arrived
-	probed  time.Time
+	writer
+	ways   []rules.Way // by which answers leave
+	broken bool        // the last probe has not arrived
+	probed time.Time
 }
 
 // returnProbeInterval limits the probes while one Table follows the other.
@@ -33,20 +34,22 @@ const returnProbeInterval = time.Second
 // expire, and because the default routes change. What the kernel remembers outlives changes and this process.
 func (r *Return) Apply(t steering.Table) (err error) {
 	var ways []rules.Way
-	if r.ways = nil; len(t.Return.Interfaces) > 0 && len(t.Returned()) > 0 {
+	before := r.ways
+	if r.ways = nil; len(t.Return.Interfaces) > 0 && t.ReturnsAny() {
 		if ways, err = waysOf(t.Return.Interfaces); err != nil {
 			return err
 		}
 	}
-	table, err := r.write(t, ways)
-	if err != nil || table.Absent() {
+	t.Amended = t.Amended && len(before) > 0 && reflect.DeepEqual(before, ways) // after an error, there are none
+	if err := r.writeFor(t, ways); err != nil || r.tables == nil {
 		return err
 	}
 	if time.Since(r.probed) >= returnProbeInterval {
-		if changed, err := r.probe(table); err != nil {
+		if changed, err := r.probe(r.tables[0]); err != nil {
 			return err
 		} else if changed {
-			if _, err := r.write(t, ways); err != nil {
+			t.Amended = false
+			if err := r.writeFor(t, ways); err != nil {
 				return err
 			}
 		}
@@ -58,13 +61,19 @@ func (r *Return) Apply(t steering.Table) (err error) {
 	return nil
 }
 
-func (r *Return) write(t steering.Table, ways []rules.Way) (ruleset.Table, error) {
+func (r *Return) writeFor(t steering.Table, ways []rules.Way) error {
 	t.Return.Withheld = r.broken
-	table := rules.ReturnPath(t, ways, time.Now().Add(r.Lasting))
-	if err := r.applier.Apply(table); err != nil {
-		return table, explain(err, rules.ReturnRequirements())
+	deadline := time.Now().Add(r.Lasting)
+	err := r.write(t, deadline, func(t steering.Table, deadline time.Time) []ruleset.Table {
+		return []ruleset.Table{rules.ReturnPath(t, ways, deadline)}
+	})
+	if err == nil && r.deadline != deadline {
+		err = r.renew(deadline)
 	}
-	return table, nil
+	if err != nil {
+		return explain(err, rules.ReturnRequirements())
+	}
+	return nil
 }
 
 // probe sends a probe of each IP version through the table, and reports whether that has changed r.broken. A probe that does not

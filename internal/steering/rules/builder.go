@@ -17,11 +17,12 @@ import (
 type builder struct {
 	Table
 	deadline time.Time
+	changed  []netip.Addr    // the addresses for which a part of the table is built; nil for the whole table
 	has      map[string]bool // by kind and name
 }
 
-func newBuilder(family Family, name string, deadline time.Time) *builder {
-	return &builder{Table: Table{Family: family, Name: name}, deadline: deadline, has: map[string]bool{}}
+func newBuilder(family Family, name string, deadline time.Time, changed ...netip.Addr) *builder {
+	return &builder{Table: Table{Family: family, Name: name}, deadline: deadline, changed: changed, has: map[string]bool{}}
 }
 
 // isNew reports whether the table lacks a part, which the caller then adds.
@@ -58,22 +59,31 @@ func (b *builder) set(s Set, elements func() []Element) string {
 
 // addresses adds a set with the addresses of an IP version.
 func (b *builder) addresses(name string, v version, all iter.Seq[netip.Addr]) string {
-	return b.set(Set{Name: name, Key: Concat{v.destination}}, func() (out []Element) {
-		for _, addr := range v.sorted(all) {
-			out = append(out, Element{Key: Address(addr)})
-		}
-		return out
-	})
+	return b.byAddress(Set{Name: name}, v, all, func(netip.Addr) fmt.Stringer { return nil })
 }
 
 // verdicts adds a map with a verdict for each address of an IP version.
 func (b *builder) verdicts(name string, v version, all iter.Seq[netip.Addr], verdict func(netip.Addr) Verdict) string {
-	return b.set(Set{Name: name, Key: Concat{v.destination}, Data: Verdicts}, func() (out []Element) {
-		for _, addr := range v.sorted(all) {
-			out = append(out, Element{Key: Address(addr), Data: verdict(addr)})
+	return b.byAddress(Set{Name: name, Data: Verdicts}, v, all, func(addr netip.Addr) fmt.Stringer { return verdict(addr) })
+}
+
+// byAddress adds a set or map with an element for each address of an IP version.
+func (b *builder) byAddress(s Set, v version, all iter.Seq[netip.Addr], data func(netip.Addr) fmt.Stringer) string {
+	if !b.isNew("set", s.Name) {
+		return s.Name
+	}
+	s.Key = Concat{v.destination}
+	addrs := v.sorted(all)
+	for _, addr := range addrs {
+		s.Elements = append(s.Elements, Element{Key: Address(addr), Data: data(addr)})
+	}
+	for _, addr := range b.changed {
+		if _, has := slices.BinarySearchFunc(addrs, addr, netip.Addr.Compare); !has && v.has(addr) {
+			s.Without = append(s.Without, Address(addr))
 		}
-		return out
-	})
+	}
+	b.Sets = append(b.Sets, s)
+	return s.Name
 }
 
 // count returns a statement that counts the packets to a node.
@@ -139,6 +149,9 @@ var (
 )
 
 func (v version) has(addr netip.Addr) bool { return addr.Is4() == (v == four) }
+
+// hasAny reports whether one of some addresses has this version.
+func (v version) hasAny(all []netip.Addr) bool { return slices.ContainsFunc(all, v.has) }
 
 // sorted returns the addresses of this version, each once.
 func (v version) sorted(all iter.Seq[netip.Addr]) (out []netip.Addr) {

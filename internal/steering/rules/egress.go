@@ -204,7 +204,7 @@ func (e egress) sourcePorts(ranges network.PortRanges) (out []Element) {
 		translate := SourceNAT{Address: Mapped{Key: e.source, Map: exits}, Port: Uint16(first), LastPort: Uint16(last)}
 		chain := e.chain(fmt.Sprint("from-", first, "-", last), func() []Rule { return []Rule{NewRule(hasPorts, translate)} })
 		for range adjacent {
-			out = append(out, Element{Key: numbers[len(out)], Data: Goto(chain)})
+			out = append(out, Element{Key: bucketNumbers[len(out)], Data: Goto(chain)})
 		}
 		open = open[adjacent:]
 	}

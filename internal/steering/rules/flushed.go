@@ -9,7 +9,7 @@ import (
 // dropUntranslated drops the packets for the addresses that this node still serves, although kube-proxy's rules are gone. The kernel
 // would send them to the router, which sends them back until their TTL ends. Other addresses are routed to a node that works.
 func (s search) dropUntranslated() {
-	if !s.Flushed || len(s.sorted(maps.Keys(s.Served))) == 0 {
+	if !s.Flushed || len(s.sorted(maps.Keys(s.whole.Served))) == 0 {
 		return
 	}
 	s.hook("untranslated", Hook{Type: Filter, At: Forwarding}, func() []Rule {

@@ -67,7 +67,8 @@ func withUDP() steering.Table {
 
 func allNodes() steering.Table {
 	t, set := threeNodes(), steering.Set{Nodes: []steering.Node{{Name: "n1", Weight: 1}, {Name: "n2", Weight: 2}, {Name: "n3", Weight: 1}}}
-	set.UDP = set.Nodes
+	set.TCP, set.UDP = set.Nodes, set.Nodes
+	set.Nodes = nil
 	t.Sets, t.Addresses[vip4], t.Addresses[vip6] = map[string]steering.Set{set.Name(): set}, set.Name(), set.Name()
 	return t
 }

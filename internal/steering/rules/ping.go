@@ -9,7 +9,7 @@ import (
 // pings returns the rules that drop the pings that the speaker answers. It gets them before these rules. The kernel would route
 // them on, and send errors to the client. In mode IPVS, kube-proxy would reject them.
 func (s search) pings() []Rule {
-	if len(s.sorted(slices.Values(s.Pinged))) == 0 {
+	if !s.hasAny(s.whole.Pinged) {
 		return nil
 	}
 	request := Is(ICMPType, EchoRequest)

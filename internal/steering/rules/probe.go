@@ -65,6 +65,7 @@ func HolderPort(name string) uint16 { return LoopPort(name) + probePorts - 1 }
 // Priorities returns the priority that sends a probe on each path of the tables that Steering returns.
 func Priorities(name string, t steering.Table, k Kernel) map[steering.Path]uint32 {
 	out := map[steering.Path]uint32{}
+	t.Amended = false // no address matters
 	for _, p := range newNode(name, t, k, time.Time{}).paths() {
 		for _, v4 := range []bool{true, false} {
 			subnet := steering.Subnet{Interface: p.link.Interface, IPv4: v4}

@@ -39,19 +39,21 @@ type Way struct {
 }
 
 // ReturnPath returns the table that makes answers leave by the way that the requests came. It is absent if there is only one way.
+// Like Steering, it returns a part for a Table that is Amended.
+//
 // The hop of a connection is the MAC address from which its packets come.
 //
 //	packet to an address ──> learn: remember the hop of its connection
 //	packet from an address, about to leave ──> answer: if the request came by another way, send the packet to its hop
 //	packet from an address, sent by another node ──> relay: the same. This node has steered the request there
 func ReturnPath(t steering.Table, ways []Way, deadline time.Time) Table {
-	b := newBuilder(Netdev, returnTable, deadline)
-	addresses := t.Returned()
-	if len(ways) < 2 || len(addresses) == 0 {
+	b := newBuilder(Netdev, returnTable, deadline, t.Changed...)
+	if len(ways) < 2 || !t.ReturnsAny() {
 		return b.Table
 	}
-	if t.Return.Withheld {
-		addresses = nil
+	var addresses []netip.Addr
+	if !t.Return.Withheld {
+		addresses = slices.Collect(partOf(t).Returned)
 	}
 	var paths []returnPath
 	for _, v := range versions {

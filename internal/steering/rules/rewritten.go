@@ -117,10 +117,10 @@ func (s steer) serveExempt(v version) Rule {
 // firstPackets returns the rules that check the way of new connections with distribution AllNodes. These have no search. But if
 // their port was changed, the client ignores the answer and repeats its SYN. That one goes to the entry node and back.
 func (s search) firstPackets() []Rule {
-	if len(s.sorted(s.distributed)) == 0 {
+	if !s.whole.Distributes(s.version.has) {
 		return nil
 	}
-	isDistributed := In(s.destination, s.addresses("distributed", s.version, s.distributed))
+	isDistributed := In(s.destination, s.addresses("distributed", s.version, s.distributed()))
 	repeated := s.chain("repeated-syn", func() []Rule {
 		return []Rule{
 			NewRule(notFirst, Return),

@@ -1,7 +1,7 @@
 // Package rules turns a steering.Table into nftables tables. It only computes. The files in testdata show the results.
 //
 // Steering has three tables. That of the family netdev sees packets before connection tracking and kube-proxy, and forwards
-// those that other nodes serve (steer.go, answers.go). Those of the two IP versions search for connections and UDP flows
+// those that other nodes serve (steer.go, distribute.go, answers.go). Those of the two IP versions search for connections and UDP flows
 // that this node does not know (search.go, udp.go, copy.go), translate connections of pods (egress.go), and drop what the kernel
 // would route in vain (ping.go, flushed.go). Probes show whether this works (probe.go), and so do the packets that come back (rewritten.go).
 //
@@ -35,11 +35,15 @@ type Kernel struct {
 	Timeouts []time.Duration
 	// FlowTimeouts are those of UDP.
 	FlowTimeouts steering.FlowTimeouts
+	// Numbers are those in the kernel's maps. Steering adds to them. It is nil if the kernel has none.
+	Numbers *Numbering
 }
 
 // node is what all parts of the three tables are built from.
 type node struct {
+	// Table gives the elements of sets and maps, and can have only some addresses. The rules depend on whole.
 	steering.Table
+	whole    steering.Table
 	kernel   Kernel
 	name     string // of the tables
 	deadline time.Time
@@ -48,15 +52,24 @@ type node struct {
 // newNode ignores links whose interface does not exist.
 func newNode(name string, t steering.Table, k Kernel, deadline time.Time) node {
 	t.Links = slices.DeleteFunc(slices.Clone(t.Links), func(l steering.Link) bool { return k.Interfaces[l.Interface] == 0 })
-	return node{t, k, name, deadline}
+	return node{partOf(t), t, k, name, deadline}
 }
 
-// Steering returns the three tables of a name.
+// partOf returns a Table with only the addresses that need elements.
+func partOf(t steering.Table) steering.Table {
+	if t.Amended {
+		return t.Only(t.Changed)
+	}
+	return t
+}
+
+// Steering returns the three tables of a name. For a Table that is Amended, it returns parts of them: the same rules, but only the
+// elements and searches of the addresses that have changed.
 func Steering(name string, t steering.Table, k Kernel, deadline time.Time) []Table {
 	n := newNode(name, t, k, deadline)
 	tables := []Table{n.netdevTable()}
 	for _, v := range versions {
-		b := newBuilder(v.family, name, deadline)
+		b := newBuilder(v.family, name, deadline, t.Changed...)
 		n.addSearch(b, v)
 		n.addEgress(b, v)
 		tables = append(tables, b.Table)
@@ -69,23 +82,23 @@ func Absent(name string) []Table {
 	return []Table{{Family: Netdev, Name: name}, {Family: IPv4, Name: name}, {Family: IPv6, Name: name}}
 }
 
-// Renewed returns tables with another deadline.
-func Renewed(tables []Table, deadline time.Time) []Table {
-	tables = slices.Clone(tables)
-	for i, t := range tables {
-		tables[i].Chains = slices.Clone(t.Chains)
-		for at, c := range t.Chains {
+// Deadlines returns the parts of tables that give them another deadline.
+func Deadlines(tables []Table, deadline time.Time) (parts []Table) {
+	for _, t := range tables {
+		part := Table{Family: t.Family, Name: t.Name}
+		for _, c := range t.Chains {
 			if later, is := deadlines[c.Name]; is {
-				tables[i].Chains[at].Rules = deadlineRules(deadline.Add(later))
+				part.Chains = append(part.Chains, Chain{Name: c.Name, Rules: deadlineRules(deadline.Add(later))})
 			}
 		}
+		parts = append(parts, part)
 	}
-	return tables
+	return parts
 }
 
-// Bypassing returns the tables for the Table before, in which nothing is sent to nodes that are gone now. This node serves their
-// packets. That change is small, while the one to the new tables can take long.
-func Bypassing(tables []Table, before, now steering.Table) []Table {
+// Bypass returns the part of the netdev table for the Table before that sends nothing to nodes that are gone now. This node serves
+// their packets. That change is small, while the one to the new tables can take long.
+func Bypass(netdev Table, before, now steering.Table) Table {
 	gone := map[string]bool{}
 	for _, p := range (node{Table: before}).paths() {
 		gone[p.chain()] = true
@@ -93,15 +106,14 @@ func Bypassing(tables []Table, before, now steering.Table) []Table {
 	for _, p := range (node{Table: now}).paths() {
 		delete(gone, p.chain())
 	}
-	tables = slices.Clone(tables)
-	netdev := &tables[0]
-	netdev.Chains = slices.Clone(netdev.Chains)
-	for i, c := range netdev.Chains {
+	part := Table{Family: netdev.Family, Name: netdev.Name}
+	for _, c := range netdev.Chains {
 		if gone[c.Name] {
-			netdev.Chains[i].Rules = []Rule{NewRule(Is(InputInterface, Loopback.Value()), Drop).Because("in a search")}
+			c.Rules = []Rule{NewRule(Is(InputInterface, Loopback.Value()), Drop).Because("in a search")}
+			part.Chains = append(part.Chains, c)
 		}
 	}
-	return tables
+	return part
 }
 
 // Counter returns the name of the counter for packets to a node. In the netdev table, it counts those that the node serves.

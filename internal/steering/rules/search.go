@@ -122,7 +122,7 @@ const SearchChain = "prerouting"
 func (s search) addEntry() {
 	s.hook(SearchChain, Hook{Type: Filter, At: Prerouting, Priority: afterTracking}, func() []Rule {
 		rules := s.flows()
-		if !slices.ContainsFunc(s.Searches, func(one steering.Search) bool { return len(s.reachable(one).Addresses) > 0 }) {
+		if !slices.ContainsFunc(s.whole.Searches, s.canBegin) {
 			// This is usual at layer 2. All packets of the node pass this chain, so one comparison is all that it should cost.
 			rules = append(rules, NewRule(IsNot(s.ttl, Uint8(askTTL)), Accept).Because("no other node holds an address, or asks"))
 		}
@@ -165,7 +165,8 @@ func (s search) unknown() []Rule {
 	deadline := s.until(searchDeadlineChain)
 	searches := map[netip.Addr]Verdict{}
 	for _, one := range s.Searches {
-		if one = s.reachable(one); len(one.Addresses) > 0 {
+		if s.canBegin(one) {
+			one = s.reachable(one)
 			verdict := Goto(s.chain(searchName(s.named("search"), one), func() []Rule { return s.askInTurn(one) }))
 			for _, addr := range one.Addresses {
 				searches[addr] = verdict
@@ -248,21 +249,24 @@ func (s search) macsOf(node string) (out []network.MAC) {
 	return out
 }
 
-// reachable returns a Search with only the addresses and nodes of this IP version. It has no addresses if no node is left.
+// canBegin reports whether a Search has an address and a node of this IP version.
+func (s search) canBegin(one steering.Search) bool {
+	return s.hasAny(one.Addresses) && !s.reachable(one).IsEmpty()
+}
+
+// reachable returns a Search with only the nodes that this IP version reaches.
 func (s search) reachable(one steering.Search) steering.Search {
 	unreachable := func(node string) bool {
 		leadsThere := func(p steering.Path) bool { return p.Node == node && p.IPv4 == (s.version == four) }
 		return len(s.unfiltered(node)) == 0 || slices.ContainsFunc(s.Skipped, leadsThere)
 	}
 	out := steering.Search{
-		Ask:  slices.DeleteFunc(slices.Clone(one.Ask), unreachable),
-		Copy: slices.DeleteFunc(slices.Clone(one.Copy), unreachable),
+		Addresses: one.Addresses,
+		Ask:       slices.DeleteFunc(slices.Clone(one.Ask), unreachable),
+		Copy:      slices.DeleteFunc(slices.Clone(one.Copy), unreachable),
 	}
 	if len(out.Copy) == 0 && !unreachable(one.Last) {
 		out.Last = one.Last
-	}
-	if len(out.Ask)+len(out.Copy) > 0 || out.Last != "" {
-		out.Addresses = s.sorted(slices.Values(one.Addresses))
 	}
 	return out
 }

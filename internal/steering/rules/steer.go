@@ -1,10 +1,8 @@
 package rules
 
 import (
-	"fmt"
 	"hash/fnv"
 	"maps"
-	"net/netip"
 	"slices"
 
 	"heraldlb.io/herald/internal/network"
@@ -15,9 +13,6 @@ import (
 const (
 	// beforeTracking is the priority of the netdev table's chains.
 	beforeTracking = -500
-	// hashSeed is the same on all nodes, and in all versions. It must differ from the seeds with which routers and switches
-	// distribute packets.
-	hashSeed = 0x68657261
 	// interactive (TC_PRIO_INTERACTIVE) gives a forwarded packet priority over this node's own ones, on interfaces that send
 	// important packets first. Otherwise, acknowledgements would wait behind this node's downloads, and slow down those of others.
 	interactive = 6
@@ -74,11 +69,12 @@ func prioritiesFrom(first uint32) Between {
 type steer struct {
 	node
 	*builder
-	paths []path
+	paths  []path
+	groups *groups
 }
 
 func (n node) netdevTable() Table {
-	s := steer{n, newBuilder(Netdev, n.name, n.deadline), n.paths()}
+	s := steer{n, newBuilder(Netdev, n.name, n.deadline, n.Changed...), n.paths(), n.newGroups()}
 	s.hook("from-searches", Hook{Type: Filter, At: Ingress, Device: Loopback, Priority: beforeTracking}, s.fromSearches)
 	egress := n.hasEgress()
 	if n.hasIngress() {
@@ -91,13 +87,16 @@ func (n node) netdevTable() Table {
 			s.addIngress(steering.Link{Interface: name})
 		}
 	}
+	if n.hasIngress() {
+		s.addBuckets()
+	}
 	return s.builder.Table
 }
 
 func (n node) hasEgress() bool { return len(n.Egress.Addresses) > 0 && len(n.Links) > 0 }
 
 // hasIngress reports whether the netdev table sees the packets that arrive on the links.
-func (n node) hasIngress() bool { return n.hasEgress() || len(n.Sets) > 0 }
+func (n node) hasIngress() bool { return n.hasEgress() || len(n.whole.Sets) > 0 }
 
 // fromSearches returns the rules that send packets from the loopback interface to other nodes.
 func (s steer) fromSearches() []Rule {
@@ -187,68 +186,5 @@ func (s steer) steered(l steering.Link, v version) []Rule {
 	if len(l.Peers) == 0 {
 		return rules
 	}
-	addresses := s.verdicts(identifier("addresses"+v.name, l.Interface), v, s.distributed, func(addr netip.Addr) Verdict {
-		set := s.Addresses[addr]
-		return Goto(s.chain(identifier("set"+v.name, set, l.Interface), func() []Rule { return s.distribute(l, v, set) }))
-	})
-	return append(rules, s.serveExempt(v), NewRule(VerdictMap{Key: v.destination, Map: addresses}))
+	return append(rules, s.serveExempt(v), s.distribute(l, v))
 }
-
-// distributed yields the addresses that several nodes serve together.
-func (n node) distributed(yield func(netip.Addr) bool) {
-	for addr, set := range n.Addresses {
-		if set != steering.EntryNode && !yield(addr) {
-			return
-		}
-	}
-}
-
-// distribute returns the rules that distribute packets to the nodes of a set, by bucket.
-func (s steer) distribute(l steering.Link, v version, name string) (rules []Rule) {
-	set := s.node.Sets[name]
-	byHash := func(nodes []steering.Node, of ...*Field) VerdictMap {
-		id := identifier("buckets", steering.Set{Nodes: nodes}.Name(), l.Interface) // many sets have the same nodes
-		buckets := s.set(Set{Name: id, Key: Concat{Numbers}, Data: Verdicts}, func() []Element { return s.buckets(l, nodes) })
-		return VerdictMap{Key: Hash{Of: of, Modulus: steering.BucketsOf(nodes), Seed: hashSeed}, Map: buckets}
-	}
-	switch {
-	case set.ByClient && set.TCP != nil:
-		rules = append(rules, NewRule(Is(Transport, TCP), byHash(set.TCP, v.source)))
-	case set.ByClient:
-	case s.RewrittenAt != "":
-		rules = append(rules, NewRule(Is(Transport, TCP), Accept).Because("the network changes some packets between nodes"))
-	default:
-		rules = append(rules, NewRule(v.unfragmented(), byHash(set.ForTCP(), v.source, TCPSourcePort)))
-	}
-	// Fragments have no port, so the bucket of other protocols does not depend on it. The entry node answers pings itself, and
-	// searches for the connection of an ICMP error.
-	if set.UDP != nil {
-		rules = append(rules, NewRule(Is(Transport, UDP), byHash(set.UDP, v.source)))
-	}
-	return append(rules, NewRule(IsNot(Transport, v.icmp), byHash(set.Nodes, v.source)))
-}
-
-// buckets returns the verdict for each bucket. This node serves in place of those that are not on the link.
-func (s steer) buckets(l steering.Link, nodes []steering.Node) []Element {
-	verdicts := make([]fmt.Stringer, len(nodes))
-	for i, n := range nodes {
-		verdicts[i] = Accept
-		if at := slices.IndexFunc(s.paths, func(p path) bool { return p.Node == n.Name && p.link.Interface == l.Interface }); at >= 0 {
-			verdicts[i] = s.send(s.paths[at])
-		}
-	}
-	serving := steering.Serving(nodes)
-	out := make([]Element, len(serving))
-	for bucket, i := range serving {
-		out[bucket] = Element{Key: numbers[bucket], Data: verdicts[i]}
-	}
-	return out
-}
-
-// numbers are the keys of the buckets, which there can be for each Service.
-var numbers = func() (out [steering.Buckets]Value) {
-	for i := range out {
-		out[i] = Number(i)
-	}
-	return out
-}()

@@ -16,7 +16,7 @@ const LastingFlows, FlowChain = "lasting", "udp-packet"
 
 // flows returns the rule for the UDP packets of this IP version, if an address has such ports.
 func (s search) flows() []Rule {
-	if len(s.sorted(slices.Values(s.UDP))) == 0 {
+	if !s.hasAny(s.whole.UDP) {
 		return nil
 	}
 	s.transport, s.Searches = udp, s.FlowSearches

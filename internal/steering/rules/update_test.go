@@ -24,10 +24,12 @@ func some[T any](d dice, all ...T) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(T) bool { return !d.maybe() })
 }
 
-// table returns a Table of n1. Some nodes have names that are keywords of nft, begin with a digit, or are very long.
+// others have names that are keywords of nft, begin with a digit, or are very long.
+var others = []string{"1st.example.com", strings.Repeat("long-name.", 24) + "org", "n2", "tcp"}
+
+// table returns a Table of n1.
 func (d dice) table() steering.Table {
-	others := []string{"1st.example.com", strings.Repeat("long-name.", 24) + "org", "n2", "tcp"}
-	t := steering.Table{Self: "n1", NodeLost: !d.maybe(), Sets: map[string]steering.Set{}, Addresses: map[netip.Addr]string{}}
+	t := steering.Table{Self: "n1", NodeLost: !d.maybe(), Flushed: !d.maybe()}
 	t.Nodes = slices.Sorted(slices.Values(append(some(d, others...), t.Self)))
 	for l, name := range some(d, "eth0", "eth1", "gone0") {
 		link := steering.Link{Interface: name, MAC: macOf(l, 1)}
@@ -38,27 +40,44 @@ func (d dice) table() steering.Table {
 		}
 		t.Links = append(t.Links, link)
 	}
-	for _, addr := range some(d, vip4, vip4.Next(), vip6, vip6.Next()) {
-		t.Addresses[addr] = steering.EntryNode
-		set, weight := steering.Set{ByClient: !d.maybe()}, d.IntN(3)
-		for _, n := range some(d, t.Nodes...) {
-			set.Nodes = append(set.Nodes, steering.Node{Name: n, Weight: weight})
-		}
-		if len(set.Nodes) > 0 && !d.maybe() {
-			t.Sets[set.Name()], t.Addresses[addr] = set, set.Name()
-		}
-		search := steering.Search{Addresses: []netip.Addr{addr}, Ask: some(d, others[:3]...)}
-		if kind := d.IntN(4); kind == 0 {
-			search.Copy = others[3:]
-		} else if kind == 1 {
-			search.Last = others[3]
-		}
-		t.Searches = append(t.Searches, some(d, search)...)
-	}
+	t.Put(d.entries(t, vip4, vip4.Next(), vip6, vip6.Next()))
 	if d.maybe() {
 		t.Egress = d.egress(len(t.Nodes))
 	}
 	return t
+}
+
+// entries returns what a Table may say about some addresses.
+func (d dice) entries(t steering.Table, addrs ...netip.Addr) steering.Entries {
+	nodes := func() (out []steering.Node) {
+		weight := d.IntN(3)
+		for _, n := range some(d, t.Nodes...) {
+			out = append(out, steering.Node{Name: n, Weight: weight})
+		}
+		return out
+	}
+	out := steering.Entries{}
+	for _, addr := range addrs {
+		e := &steering.Entry{UDP: d.maybe(), Served: d.maybe(), Pinged: d.maybe(), Routed: !d.maybe()}
+		for _, list := range some(d, &e.Set.Nodes, &e.Set.TCP, &e.Set.UDP) {
+			*list = nodes()
+		}
+		if e.Set.ByClient = !d.maybe(); !d.maybe() {
+			e.Set = steering.Set{}
+		}
+		if e.Search.Ask = some(d, others[:3]...); e.UDP {
+			e.FlowSearch.Ask = some(d, e.Search.Ask...)
+		}
+		if kind := d.IntN(4); kind == 0 {
+			e.Search.Copy = others[3:]
+		} else if kind == 1 {
+			e.Search.Last = others[3]
+		}
+		if out[addr] = e; !d.maybe() {
+			out[addr] = nil
+		}
+	}
+	return out
 }
 
 func (d dice) egress(nodes int) steering.Egress {
@@ -90,8 +109,9 @@ func (d dice) tables() []ruleset.Table {
 	for _, addr := range some(d, vip4, vip6) {
 		own[addr] = addr.Next()
 	}
-	tables := append(Steering("herald", t, k, deadline), ReturnPath(t, some(d, ways...), deadline))
-	return Renewed(append(tables, Redirect("herald-control-plane", own, d.maybe())...), deadline.Add(time.Duration(d.IntN(2))*time.Hour))
+	until := deadline.Add(time.Duration(d.IntN(2)) * time.Hour)
+	tables := append(Steering("herald", t, k, until), ReturnPath(t, some(d, ways...), until))
+	return append(tables, Redirect("herald-control-plane", own, d.maybe())...)
 }
 
 func TestUpdateEqualsAFreshStart(t *testing.T) {
@@ -111,5 +131,79 @@ func TestUpdateEqualsAFreshStart(t *testing.T) {
 		if t.Failed() {
 			return
 		}
+	}
+}
+
+func TestPartsAddUpToTheWhole(t *testing.T) {
+	d := dice{rand.New(rand.NewPCG(3, 4))}
+	amended, fresh := newHost(t), newHost(t)
+	addrs := []netip.Addr{vip4, vip6}
+	for range 8 {
+		addrs = append(addrs, addrs[len(addrs)-2].Next())
+	}
+	var applier netfilter.Applier
+	k, extended := Kernel{Interfaces: kernel.Interfaces, Numbers: &Numbering{}}, 0
+	build := func(t steering.Table) []ruleset.Table {
+		return append(Steering("herald", t, k, deadline), ReturnPath(t, ways, deadline))
+	}
+	rounds := long.Choose(8, 100)
+	for round := range rounds {
+		table := d.table()
+		table.Put(d.entries(table, addrs...))
+		amended.apply(&applier, build(table))
+		for range 5 {
+			changed := d.entries(table, addrs[d.IntN(len(addrs))], addrs[d.IntN(len(addrs))])
+			table.Put(changed)
+			part := table
+			part.Amended, part.Changed = true, changed.Addresses()
+			if parts := build(part); applier.Extends(parts...) {
+				amended.In(func() error { return applier.Amend(parts...) })
+				extended++
+			} else {
+				amended.apply(&applier, build(table))
+			}
+		}
+		fresh.run("", "nft", "flush", "ruleset")
+		fresh.apply(&netfilter.Applier{}, build(table))
+		got := withElementsApart(amended.list())
+		for _, line := range withElementsApart(fresh.list()) {
+			if !slices.Contains(got, line) { // what only got has are unused chains and buckets
+				t.Fatalf("after the changes of round %d, the rules lack %s", round, line)
+			}
+		}
+	}
+	if extended < 3*rounds {
+		t.Errorf("only %d of %d changes were written as parts", extended, 5*rounds)
+	}
+}
+
+// withElementsApart is like canonical, with a line for each bucket.
+func withElementsApart(listing string) (out []string) {
+	for _, line := range canonical(listing) {
+		if heading, buckets, has := strings.Cut(line, "elements = { "); has && strings.Contains(heading, "map buckets-") {
+			for bucket := range strings.SplitSeq(strings.TrimSuffix(buckets, " }"), ", ") {
+				out = append(out, heading+bucket)
+			}
+		} else {
+			out = append(out, line)
+		}
+	}
+	return out
+}
+
+func TestServiceWithFewNodesHasOnlyAFewElements(t *testing.T) {
+	table := allNodes()
+	size := func() (chains, sets, elements int) {
+		netdev := Steering("herald", table, kernel, deadline)[0]
+		for _, s := range netdev.Sets {
+			elements += len(s.Elements)
+		}
+		return len(netdev.Chains), len(netdev.Sets), elements
+	}
+	chains, sets, elements := size()
+	set := steering.Set{TCP: []steering.Node{{Name: "n1", Weight: 1}, {Name: "n2", Weight: 1}, {Name: "n3", Weight: 1}}}
+	table.Put(steering.Entries{vip4.Next(): {Set: set}})
+	if c, s, e := size(); c != chains || s != sets || e-elements > 16 {
+		t.Errorf("it adds %d chains, %d sets and %d elements", c-chains, s-sets, e-elements)
 	}
 }
