@@ -20,6 +20,7 @@ import (
 
 	"heraldlb.io/herald/e2etest/lab"
 	"heraldlb.io/herald/e2etest/nettest"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/steering"
 	"heraldlb.io/herald/internal/steering/conntrack"
 )
@@ -281,6 +282,7 @@ func TestServerCallsFromThePortOfItsService(t *testing.T) {
 			i, []string{"ip", "ip6"}[i], vips[i], netip.AddrPortFrom(pod, 15060)))
 	}
 	c.leaving(func(node string, e *steering.Egress) {
+		e.Ports = map[netip.Addr][]uint16{vips[0]: {5060}, vips[1]: {5060}}
 		if node == "n1" {
 			for _, pod := range podsOf("n1") {
 				e.Servers[netip.AddrPortFrom(pod, 15060)] = 5060
@@ -311,6 +313,15 @@ func TestServerCallsFromThePortOfItsService(t *testing.T) {
 		if want := netip.AddrPortFrom(vips[i], 5060); caller.String() != want.String() {
 			t.Errorf("the call comes from %v, want %v", caller, want)
 		}
+		table := c.table("n1")
+		table.Egress.Open = network.PortRanges{}
+		c.in("n1", func() error {
+			use, err := conntrack.PortUse(table)
+			if use.Elsewhere.Len() > 0 {
+				t.Error("the call makes n1 keep a range of source ports, whichever node has it")
+			}
+			return err
+		})
 		send(telephone, exchange[i], caller)
 		c.forgetConnections("n1")
 		send(telephone, exchange[i], caller)
