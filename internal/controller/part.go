@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"iter"
+	"maps"
 	"net/netip"
 	"time"
 
@@ -115,6 +117,7 @@ func (b *state) updateParts(f facts) (again time.Duration) {
 	for _, p := range b.parts {
 		again = sooner(again, p.update(&f))
 	}
+	b.unreviewed = map[types.NamespacedName]bool{}
 	return again
 }
 
@@ -152,8 +155,28 @@ func (s *conditionSet) get(b *state, e *serviceState) *metav1.Condition {
 
 // update replaces the conditions of all Services.
 func (s *conditionSet) update(b *state, next func(*serviceState) *metav1.Condition) {
+	s.updateSome(b, maps.Keys(b.services), next)
+}
+
+// updateSome is update for a part that reports only on some Services. Any other one is asked for only if it has the condition or
+// has changed, so that one change does not cost a walk over all.
+func (s *conditionSet) updateSome(b *state, some iter.Seq[types.NamespacedName], next func(*serviceState) *metav1.Condition) {
+	keys := maps.Clone(b.unreviewed)
+	if s.of == nil {
+		some = maps.Keys(b.services)
+	}
+	for key := range some {
+		keys[key] = true
+	}
+	for e := range s.of {
+		keys[e.key] = true
+	}
 	of := map[*serviceState]*metav1.Condition{}
-	for key, e := range b.services {
+	for key := range keys {
+		e := b.services[key]
+		if e == nil {
+			continue
+		}
 		c := next(e)
 		if c != nil {
 			of[e] = c

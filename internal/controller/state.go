@@ -31,6 +31,7 @@ type state struct {
 	parts       []part
 	services    map[types.NamespacedName]*serviceState
 	changed     []types.NamespacedName
+	unreviewed  map[types.NamespacedName]bool // changed since the last call of updateParts
 	// users are the Services with addresses that Herald did not assign: see setUses.
 	users map[types.NamespacedName]bool
 	// networks are the subnets in which nodes are or were.
@@ -46,7 +47,7 @@ type state struct {
 
 func newState(class string) *state {
 	b := &state{
-		class: class, alloc: ipam.New(), services: map[types.NamespacedName]*serviceState{},
+		class: class, alloc: ipam.New(), services: map[types.NamespacedName]*serviceState{}, unreviewed: map[types.NamespacedName]bool{},
 		users: map[types.NamespacedName]bool{}, networks: map[netip.Prefix]bool{}, k3sServers: map[string]bool{},
 	}
 	b.parts = newParts(b)
@@ -377,7 +378,9 @@ func hasStatus(svc *corev1.Service, want kube.ServiceStatus) bool {
 	return err == nil && patch == nil
 }
 
-func (b *state) markChanged(key types.NamespacedName) { b.changed = append(b.changed, key) }
+func (b *state) markChanged(key types.NamespacedName) {
+	b.changed, b.unreviewed[key] = append(b.changed, key), true
+}
 
 // takeChanged returns the Services that have changed since the last call.
 func (b *state) takeChanged() []types.NamespacedName {
