@@ -93,10 +93,10 @@ func (b *bgpPart) update(c *changes) time.Time {
 	switch changed := b.routes.Update(time.Now()); {
 	case !b.applied || again && !reflect.DeepEqual(peers, b.published.peers):
 		b.driver.Set(b.published.peers, b.routes.Routes())
-		b.applied, b.stale, c.moved = true, true, true
+		b.applied, b.stale = true, true
 	case again || len(changed) > 0:
 		b.driver.Change(changed)
-		b.stale, c.moved = true, true
+		b.stale = true
 	}
 	if b.stale {
 		b.updateSessions(c)

@@ -176,7 +176,6 @@ func (l *layer2Part) leave(bgp.Departure) { l.announcer.Set(nil) }
 func (l *layer2Part) apply(p owner.Plan, changed *changes) {
 	if slices.ContainsFunc(p.Changes, func(c owner.Change) bool { return c.Old.AnsweredBy(l.node) || c.New.AnsweredBy(l.node) }) {
 		l.announcer.Set(l.owner.Announced())
-		changed.moved = true
 	}
 	if len(p.Announce) > 0 {
 		l.announcer.Repeat(p.Announce)

@@ -133,7 +133,6 @@ type changes struct {
 
 	links    bool // interfaces, or other hosts there
 	steering bool // an address has another owner, the links have changed, or lost nodes do not answer on the link
-	moved    bool // this node announces other addresses than before, or in another way
 	presence bool // a member has come, has gone, is away or is back
 	sessions bool // a BGP session was established or has ended
 
