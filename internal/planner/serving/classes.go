@@ -14,8 +14,8 @@ import (
 // class is what addresses have in common that the same advertisements announce, and that each node can serve. All that takes a look at
 // each node is done once for a class. Any other address has a class of its own.
 type class struct {
-	servers   []steering.Node // see Planner.servers
-	receivers []string        // see search.receivers
+	servers   servers
+	receivers []string // see search.receivers
 	// searches are those among the receivers and further nodes, by the names of these.
 	searches map[string]steering.Search
 }
@@ -33,7 +33,7 @@ func (f search) classOf(addr netip.Addr) *class {
 		return c
 	}
 	c := &class{servers: f.servers(addr, f.settled)}
-	c.receivers = f.receivers(addr, c.servers)
+	c.receivers = f.receivers(addr, c.servers.all)
 	if !isSpecial {
 		f.classes[key], c.searches = c, map[string]steering.Search{}
 	}

@@ -17,8 +17,13 @@ func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) steering.Set {
 	return s.setOf(addr, s.cluster.PodsOf(addr), s.servers(addr, settled))
 }
 
-// servers returns the nodes that may be in the set of an address, sorted.
-func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out []steering.Node) {
+// servers are the nodes that may be in the set of an address, sorted.
+type servers struct {
+	all     []steering.Node
+	instead []steering.Node // those that serve while this node is cordoned, if only routers distribute the connections
+}
+
+func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out servers) {
 	may := func(node string) bool { return settled[node] }
 	if self := s.cluster.Self; !s.cluster.AllNodes(addr) {
 		may = func(node string) bool {
@@ -26,7 +31,7 @@ func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out []steer
 			return settled[node] && c.Unfit() == election.Fit
 		}
 		if !s.cluster.Nodes[self].Cordoned || !s.cluster.HasPeer(self) || !may(self) {
-			return nil
+			return out
 		}
 	}
 	for _, c := range s.best(addr, may) {
@@ -34,17 +39,20 @@ func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out []steer
 		for _, key := range s.cluster.Holders[addr] {
 			node.Weight += s.cluster.Services[key].Of(addr).Nodes[c.Node] // 0 if any node can serve the address
 		}
-		out = append(out, node)
+		out.all = append(out.all, node)
 	}
+	others, _ := prefer(out.all, func(node string) bool { return node != s.cluster.Self })
+	others, _ = prefer(others, func(node string) bool { return !s.cluster.Nodes[node].Cordoned })
+	out.instead = weighted(others, func(string) int { return 1 })
 	return out
 }
 
-func (s *Planner) setOf(addr netip.Addr, pods cluster.Pods, servers []steering.Node) steering.Set {
+func (s *Planner) setOf(addr netip.Addr, pods cluster.Pods, servers servers) steering.Set {
 	if !s.cluster.AllNodes(addr) {
 		return s.awayFromCordon(addr, pods, servers)
 	}
-	set := steering.Set{Nodes: servers, ByClient: pods.Affinity}
-	if safest := s.safest(addr, pods, servers); !slices.Equal(safest, servers) {
+	set := steering.Set{Nodes: servers.all, ByClient: pods.Affinity}
+	if safest := s.safest(addr, pods, servers.all); !slices.Equal(safest, servers.all) {
 		set.TCP = safest
 	}
 	return s.alsoForUDP(set, pods.Protocols)
@@ -75,15 +83,13 @@ func (s *Planner) alsoForUDP(set steering.Set, has cluster.Protocols) steering.S
 // awayFromCordon returns the set with which this node passes on new connections and flows from routers while it is cordoned. Routers
 // still use it for addresses with other traffic, and if they have no other route. Like routers, it ignores where the pods are, so
 // that all addresses have the same set.
-func (s *Planner) awayFromCordon(addr netip.Addr, pods cluster.Pods, servers []steering.Node) steering.Set {
+func (s *Planner) awayFromCordon(addr netip.Addr, pods cluster.Pods, servers servers) steering.Set {
 	self := s.cluster.Self
 	isSelf := func(n steering.Node) bool { return n.Name == self }
-	if pods.Affinity || !slices.ContainsFunc(servers, isSelf) || slices.ContainsFunc(s.safest(addr, pods, servers), isSelf) {
+	if pods.Affinity || !slices.ContainsFunc(servers.all, isSelf) || slices.ContainsFunc(s.safest(addr, pods, servers.all), isSelf) {
 		return steering.Set{}
 	}
-	others := slices.DeleteFunc(slices.Clone(servers), isSelf)
-	others, _ = prefer(others, func(node string) bool { return !s.cluster.Nodes[node].Cordoned })
-	set := steering.Set{Nodes: []steering.Node{{Name: self, Weight: 1}}, TCP: weighted(others, func(string) int { return 1 })}
+	set := steering.Set{Nodes: []steering.Node{{Name: self, Weight: 1}}, TCP: servers.instead}
 	return s.alsoForUDP(set, pods.Protocols)
 }
 
