@@ -9,47 +9,15 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// Three lookups find the node that serves a packet. Each leaves a number in the packet's priority:
+// Three lookups find the node that serves a packet. Each leaves a number in the packet's priority (see Numbering):
 //
 //	address ──> its group of nodes;  group and bucket ──> a node;  node ──> the chain that sends the packet
 //
-// So a Service has no chain or map of its own, and no element with a verdict. For each of these that is added, the kernel would
-// check all ways through the table again.
+// So a Service has no chain or map of its own.
 
 // hashSeed is the same on all nodes, and in all versions. It must differ from the seeds with which routers and switches
 // distribute packets.
 const hashSeed = 0x68657261
-
-// The numbers of groups and nodes are above the priorities that other programs use, and below firstPriority.
-const firstNumber, lastNumber = 0x0100_0000, 0x3000_0000
-
-// Numbering gives each group and node a number, and keeps it for as long as the rules have it.
-type Numbering struct {
-	used, unused map[string]uint32
-	count        uint32
-}
-
-// restart begins a whole table. The numbers that it does not use are forgotten with the next one.
-func (n *Numbering) restart() {
-	n.used, n.unused = map[string]uint32{}, n.used
-	if firstNumber+n.count > lastNumber {
-		n.unused, n.count = nil, 0
-	}
-}
-
-func (n *Numbering) of(name string) Value {
-	number, known := n.used[name]
-	if !known {
-		if number, known = n.unused[name]; !known {
-			number = firstNumber + n.count
-			n.count++
-		}
-		n.used[name] = number
-	}
-	return Class(number)
-}
-
-func (n *Numbering) ofNode(name string) Value { return n.of("node " + name) }
 
 // groups collects the buckets of the groups in a table.
 type groups struct {
@@ -60,20 +28,13 @@ type groups struct {
 }
 
 func (n node) newGroups() *groups {
-	g := &groups{n.kernel.Numbers, map[string]fmt.Stringer{}, map[string]fmt.Stringer{}, map[int][]Element{}}
-	if g.numbering == nil {
-		g.numbering = &Numbering{}
-	}
-	if !n.Amended || g.numbering.used == nil {
-		g.numbering.restart()
-	}
-	return g
+	return &groups{n.kernel.Numbers, map[string]fmt.Stringer{}, map[string]fmt.Stringer{}, map[int][]Element{}}
 }
 
 // node returns the number of a node. All of its buckets share the value.
 func (g *groups) node(name string) fmt.Stringer {
 	if g.nodes[name] == nil {
-		g.nodes[name] = g.numbering.ofNode(name)
+		g.nodes[name] = g.numbering.of("node", name)
 	}
 	return g.nodes[name]
 }
@@ -82,7 +43,7 @@ func (g *groups) node(name string) fmt.Stringer {
 func (g *groups) add(nodes []steering.Node, by division) fmt.Stringer {
 	name := by.name + " " + steering.Set{Nodes: nodes}.Name()
 	if g.numbers[name] == nil {
-		group, serving := g.numbering.of(name), by.serving(nodes)
+		group, serving := g.numbering.of("group", name), by.serving(nodes)
 		all := g.buckets[len(serving)]
 		for bucket, i := range serving {
 			all = append(all, Element{Key: Pair(group, bucketNumbers[bucket]), Data: g.node(nodes[i].Name)})
@@ -137,7 +98,7 @@ func (s steer) distribute(l steering.Link, v version) Rule {
 		return []Rule{
 			NewRule(Jump(s.chain("group"+v.name, func() []Rule { return s.findGroup(v) }))),
 			NewRule(VerdictMap{Key: Priority, Map: s.nodesOn(l)}),
-			NewRule(Assign{Field: Priority, To: Class(0)}).Because("this node serves it, also in place of one that is not on the link"),
+			NewRule(Assign{Field: Priority, To: noPriority}).Because("this node serves it, also in place of one that is not on the link"),
 		}
 	})))
 }
@@ -211,7 +172,7 @@ func (s steer) nodesOn(l steering.Link) string {
 	return s.set(Set{Name: identifier("nodes", l.Interface), Key: Concat{Priority}, Data: Verdicts}, func() (out []Element) {
 		for _, p := range s.paths {
 			if p.link.Interface == l.Interface {
-				out = append(out, Element{Key: s.groups.numbering.ofNode(p.Node), Data: s.send(p)})
+				out = append(out, Element{Key: s.kernel.Numbers.of("node", p.Node), Data: s.send(p)})
 			}
 		}
 		return out

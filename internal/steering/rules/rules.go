@@ -35,7 +35,7 @@ type Kernel struct {
 	Timeouts []time.Duration
 	// FlowTimeouts are those of UDP.
 	FlowTimeouts steering.FlowTimeouts
-	// Numbers are those in the kernel's maps. Steering adds to them. It is nil if the kernel has none.
+	// Numbers are those in the kernel's maps. Steering adds to them. It can be nil, unless a Table is Amended.
 	Numbers *Numbering
 }
 
@@ -66,6 +66,12 @@ func partOf(t steering.Table) steering.Table {
 // Steering returns the three tables of a name. For a Table that is Amended, it returns parts of them: the same rules, but only the
 // elements and searches of the addresses that have changed.
 func Steering(name string, t steering.Table, k Kernel, deadline time.Time) []Table {
+	if k.Numbers == nil {
+		k.Numbers = &Numbering{}
+	}
+	if !t.Amended {
+		k.Numbers.restart()
+	}
 	n := newNode(name, t, k, deadline)
 	tables := []Table{n.netdevTable()}
 	for _, v := range versions {

@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -163,27 +165,34 @@ func (s search) unlessRenewed(then Verdict) []Rule {
 func (s search) unknown() []Rule {
 	asked := s.questions()
 	deadline := s.until(searchDeadlineChain)
-	searches := map[netip.Addr]Verdict{}
+	var chains []Element
+	numbers := map[netip.Addr]fmt.Stringer{}
 	for _, one := range s.Searches {
-		if s.canBegin(one) {
-			one = s.reachable(one)
-			verdict := Goto(s.chain(searchName(s.named("search"), one), func() []Rule { return s.askInTurn(one) }))
-			for _, addr := range one.Addresses {
-				searches[addr] = verdict
-			}
+		if !s.canBegin(one) {
+			continue
+		}
+		one = s.reachable(one)
+		name := searchName(s.named("search"), one)
+		chain := Element{Key: s.kernel.Numbers.of("chain", name), Data: Goto(name)}
+		if s.isNew("number", name) {
+			s.chain(name, func() []Rule { return s.askInTurn(one) })
+			chains = append(chains, chain)
+		}
+		number := fmt.Stringer(chain.Key)
+		for _, addr := range one.Addresses {
+			numbers[addr] = number
 		}
 	}
 	all := maps.Keys(s.Addresses)
 	if s.transport == udp {
 		all = slices.Values(s.UDP)
 	}
-	addresses := s.verdicts(s.named("addresses"), s.version, all, func(addr netip.Addr) Verdict {
-		if verdict, searched := searches[addr]; searched {
-			return verdict
-		}
-		return Accept
+	addresses := s.byAddress(Set{Name: s.named("addresses"), Data: Priority}, s.version, all, func(addr netip.Addr) fmt.Stringer {
+		return cmp.Or(numbers[addr], fmt.Stringer(noPriority))
 	})
-	return append(asked, deadline, NewRule(VerdictMap{Key: s.destination, Map: addresses}).Because("accept: no other node holds it"))
+	searches := s.set(Set{Name: s.named("searches"), Key: Concat{Priority}, Data: Verdicts}, func() []Element { return chains })
+	numberOfSearch := Assign{Field: Priority, To: Mapped{Key: s.destination, Map: addresses}}
+	return append(asked, deadline, NewRule(numberOfSearch, VerdictMap{Key: Priority, Map: searches}).Because("none: no other node holds it"))
 }
 
 // question returns the rule for a packet about which another node asks.
@@ -306,6 +315,7 @@ func (s search) askInTurn(one steering.Search) (rules []Rule) {
 		}
 		return []Statement{s.sendWith(askTTL), s.passTo(one.Ask[i])}
 	}
+	rules = append(rules, NewRule(Assign{Field: Priority, To: noPriority}))
 	if len(one.Copy) > 0 {
 		rules = append(rules, NewRule(Below(s.ttl, Uint8(earlierCopyTTL+1)), Drop).Because("a copy begins no search"))
 	} else if one.Last == "" && s.transport == tcp {

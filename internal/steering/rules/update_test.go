@@ -177,10 +177,10 @@ func TestPartsAddUpToTheWhole(t *testing.T) {
 	}
 }
 
-// withElementsApart is like canonical, with a line for each bucket.
+// withElementsApart is like canonical, with a line for each bucket and search.
 func withElementsApart(listing string) (out []string) {
 	for _, line := range canonical(listing) {
-		if heading, buckets, has := strings.Cut(line, "elements = { "); has && strings.Contains(heading, "map buckets-") {
+		if heading, buckets, has := strings.Cut(line, "elements = { "); has && (strings.Contains(heading, "map buckets-") || strings.Contains(heading, "searches {")) {
 			for bucket := range strings.SplitSeq(strings.TrimSuffix(buckets, " }"), ", ") {
 				out = append(out, heading+bucket)
 			}
