@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/go-kit/log/level"
@@ -12,6 +13,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/kube"
+	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/reports"
 )
 
@@ -128,14 +130,14 @@ func (c *Controller) followSlices() (stop func()) {
 const eventReportsIgnored = "ReportsIgnored"
 
 func (c *Controller) recordIgnored(node string) {
-	what, remedy := reports.ShareExceeded(node)
+	what, remedy := reports.ShareExceeded(node), strings.ReplaceAll(problem.ReportsIgnored.Remedy, "NAME", node)
 	level.Warn(c.logger).Log("msg", what, "node", node)
 	regarding := corev1.ObjectReference{APIVersion: "v1", Kind: "Node", Name: node}
 	if obj, exists, _ := c.nodes.GetStore().GetByKey(node); exists {
 		regarding.UID = obj.(*corev1.Node).UID
 	}
 	c.events.Record(kube.Event{
-		Regarding: regarding, Type: corev1.EventTypeWarning, Reason: eventReportsIgnored, Action: "Read", Note: what + ". " + remedy,
+		Regarding: regarding, Type: corev1.EventTypeWarning, Reason: eventReportsIgnored, Action: "Read", Note: what + ": " + remedy,
 	})
 }
 

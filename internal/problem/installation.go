@@ -59,6 +59,17 @@ var (
 		Meaning: "the speakers' DaemonSet has fewer ready pods than nodes",
 		Remedy:  "kubectl -n NAMESPACE get pods -l app.kubernetes.io/component=speaker -o wide",
 	})
+	MemoryLimitLow = declare(Problem{
+		ID: "MemoryLimitLow", Check: CheckPods, Severity: Warning,
+		Meaning: "a container needs more than four fifths of its memory limit in a cluster of this size",
+		Remedy:  "set resources.limits.memory of the container to twice its need, in the chart's values or your kustomization",
+	})
+	ReportsIgnored = declare(Problem{
+		ID: "ReportsIgnored", Check: CheckSpeakers, Severity: Warning,
+		Meaning: "the AnnouncementSlices of a node exceed its share of the controller's memory, so Services can have wrong conditions",
+		Remedy: "check who uses the token of the node's speaker. Then remove any finalizers from the slices, and let the speaker " +
+			"write them again: kubectl delete announcementslices --field-selector nodeName=NAME",
+	})
 	SpeakerSkew = declare(Problem{
 		ID: "VersionSkew", Check: CheckVersions, Severity: Warning,
 		Meaning: "speakers have different versions",

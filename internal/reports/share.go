@@ -47,9 +47,7 @@ func totalLength(texts []string) (n int) {
 	return n
 }
 
-// ShareExceeded says what is wrong with a node whose slices exceed NodeShare, and what to do.
-func ShareExceeded(node string) (what, remedy string) {
-	return fmt.Sprintf("the AnnouncementSlices of node %s exceed its share of %d MiB in the controller, which ignores the rest", node, NodeShare>>20),
-		"Check who uses the token of its speaker. Then remove the slices' finalizers, if any, and let the speaker write them again: " +
-			"kubectl delete announcementslices --field-selector nodeName=" + node
+// ShareExceeded says what is wrong with a node whose slices exceed NodeShare.
+func ShareExceeded(node string) string {
+	return fmt.Sprintf("the AnnouncementSlices of node %s exceed its share of %d MiB in the controller, which ignores the rest", node, NodeShare>>20)
 }

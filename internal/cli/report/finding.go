@@ -111,6 +111,7 @@ func sorted(all []Finding) []Finding {
 // rules find all problems of package problem.
 var rules = []func(*Snapshot, *Status) []Finding{
 	kubernetesVersion, missingCRDs, missingRights, controllerProblems, podProblems,
+	lowMemoryLimits, ignoredReports,
 	versionSkew, outdatedPrograms, observingPrograms,
 	otherLoadBalancers, assigningPlugins, excludedNodes,
 	unreadySpeakers, brokenServicePaths, nodeProblems, addressConflicts, kernelAnswers, brokenSessions,
