@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -49,15 +50,20 @@ func newCluster(b *testing.B, s setting) *cluster {
 	c.makeDirectories()
 	connect(b, c.host, s)
 	c.api = kubetest.OnSocket(b)
-	c.createObjects()
 	c.played = newPlayed(b, s)
+	c.await("the played nodes are members", func() error { return c.played.see(c.nodes - 1) })
+	c.createObjects()
 	c.wire = newWire(b, c.played.answers)
 	if c.hasBGP() {
 		c.startRouter()
 	}
-	c.played.add(c.apps)
+	c.progress("claiming addresses")
+	for some := range slices.Chunk(c.apps, 500) {
+		c.played.add(some)
+		time.Sleep(time.Duration(c.nodes) * time.Millisecond) // members that fall behind would exchange all their claims
+	}
 	c.startNode()
-	c.await("all nodes are members", func() error { return expect(c.played.agree(), "some are missing") })
+	c.await("all nodes are members", func() error { return c.played.see(c.nodes) })
 	c.await("the real node steers", c.steers)
 	c.awaitQuiet(time.Second, 0)
 

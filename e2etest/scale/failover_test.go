@@ -75,7 +75,7 @@ func (c *cluster) timeFailover(death int, phase time.Duration, podsMove bool) ti
 
 	c.await("gossip has lost the node", func() error { return expect(c.played.hasLost(victim), "it is a member") })
 	c.played.revive(c.B, victim)
-	c.await("the node is a member again", func() error { return expect(c.played.agree(), "some are missing") })
+	c.await("the node is a member again", func() error { return c.played.see(c.nodes) })
 	return moved.Sub(died).Round(time.Millisecond)
 }
 

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,6 @@ var (
 	sizes     = flag.String("sizes", "100x10,1000x10,1000x100,10000x100", "Services x nodes of each cluster, separated by commas")
 	repeats   = flag.Int("repeats", 6, "how many pods move, and how many Services are created: 2 to 20")
 	rounds    = flag.Int("rounds", 7, "how often a node dies in an idle cluster, and while pods move")
-	detection = flag.String("detection", "default", "--failure-detection while costs are measured; two cores are too few for 100 fast members")
 	binaries  = flag.String("programs", "../../bin", "`directory` with the programs speaker and controller")
 	keep      = flag.String("keep", "", "`directory` for the programs' logs")
 	profiles  = flag.Bool("perf", false, "also write a profile of each kind of event to -keep, with perf")
@@ -64,15 +64,16 @@ var distributions = []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta
 
 // settings returns each protocol with each distribution, in each of -sizes.
 func settings(b *testing.B) (all []setting) {
-	detect, err := gossip.ParseDetection(*detection)
-	check(b, err)
 	for _, protocol := range []v1beta1.AnnouncementProtocol{v1beta1.ProtocolL2, v1beta1.ProtocolBGP} {
 		for _, distribution := range distributions {
 			for size := range strings.SplitSeq(*sizes, ",") {
-				s := setting{protocol: protocol, distribution: distribution, detection: detect}
+				s := setting{protocol: protocol, distribution: distribution, detection: gossip.DetectDefault}
 				_, err := fmt.Sscanf(size, "%dx%d", &s.services, &s.nodes)
 				if err != nil || s.services < 100 || s.services > 16_000 || s.nodes < 10 || s.nodes > 200 {
 					b.Fatalf("-sizes has %q: want 100 to 16000 Services and 10 to 200 nodes, such as 1000x10", size)
+				}
+				if s.nodes > 20 { // so many members in one process would wait for each other, and report false deaths
+					s.detection = gossip.DetectWAN
 				}
 				all = append(all, s)
 			}
@@ -86,6 +87,7 @@ func BenchmarkScale(b *testing.B) {
 	nettest.NeedNamespaces(b)
 	// With more threads than cores, the kernel runs a played member that wakes up before the busy API server.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(8, runtime.NumCPU())))
+	defer debug.SetGCPercent(debug.SetGCPercent(300))
 	var costs []result
 	for _, s := range settings(b) {
 		b.Run(s.String(), func(b *testing.B) { costs = append(costs, newCluster(b, s).measureEvents()) })

@@ -29,17 +29,14 @@ type member struct {
 	running sync.WaitGroup
 }
 
+// startMember starts a member that joins by the observer. If it contacted all others, 100 of them would overload this process.
 func startMember(n node, s setting) *member {
 	m := &member{node: n}
 	m.Ring = gossip.New(gossip.Config{
 		Node: n.String(), Bind: n.gossipAddr(), Label: "herald", Detection: s.detection, Listen: m.listen,
 		Secret: func() ([]byte, error) { return []byte(gossipKey), nil },
 	}, log.NewNopLogger(), prometheus.NewRegistry())
-	var peers []gossip.Peer
-	for peer := range node(s.nodes) {
-		peers = append(peers, gossip.Peer{Node: peer.String(), Addr: peer.gossipAddr(), Ready: true})
-	}
-	m.Want(peers)
+	m.Want([]gossip.Peer{{Node: observer.String(), Addr: observer.gossipAddr(), Ready: true}})
 	m.SetHealth(n.health())
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel

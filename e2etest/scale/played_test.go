@@ -2,6 +2,7 @@ package scale
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"heraldlb.io/herald/e2etest/wait"
 	"heraldlb.io/herald/internal/election"
 	"heraldlb.io/herald/internal/network"
 )
@@ -38,12 +40,7 @@ func newPlayed(b *testing.B, s setting) *played {
 		setting: s, members: map[node]*member{}, lost: map[node]bool{},
 		apps: map[netip.Addr]app{}, claims: map[netip.Addr]election.Claim{}, vacant: map[netip.Addr]time.Time{},
 	}
-	for n := observer; n < node(s.nodes); n++ {
-		p.members[n] = startMember(n, s)
-	}
 	var following sync.WaitGroup
-	seeing := p.members[observer]
-	following.Go(func() { p.follow(b.Context(), seeing) })
 	b.Cleanup(func() {
 		following.Wait()
 		for _, m := range p.members {
@@ -53,6 +50,13 @@ func newPlayed(b *testing.B, s setting) *played {
 			m.running.Wait()
 		}
 	})
+	for n := observer; n < node(s.nodes); n++ {
+		m := startMember(n, s)
+		p.members[n] = m
+		wait.Within(b, *patience, func(context.Context) error { return m.Ready() })
+	}
+	seeing := p.members[observer]
+	following.Go(func() { p.follow(b.Context(), seeing) })
 	return p
 }
 
@@ -246,17 +250,17 @@ func (p *played) answers(addr netip.Addr) (node, bool) {
 	return n, has && p.members[n] != nil
 }
 
-// agree reports whether each played member has joined, and sees all nodes that run.
-func (p *played) agree() bool {
+// see returns nil if each played member sees this many members that can announce.
+func (p *played) see(members int) error {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, m := range p.members {
-		members := m.Members()
-		if m.Ready() != nil || len(members) != len(p.members)+1 || slices.ContainsFunc(members, func(m network.Member) bool { return !m.Offers() }) {
-			return false
+	all := maps.Clone(p.members)
+	p.mu.Unlock()
+	for n, m := range all {
+		if seen := slices.DeleteFunc(m.Members(), func(m network.Member) bool { return !m.Offers() }); len(seen) != members {
+			return fmt.Errorf("%s sees %d members, want %d", n, len(seen), members)
 		}
 	}
-	return true
+	return nil
 }
 
 func (p *played) hasLost(n node) bool {
