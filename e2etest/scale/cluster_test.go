@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/nettest"
 	"heraldlb.io/herald/e2etest/wait"
+	"heraldlb.io/herald/internal/kube"
 	"heraldlb.io/herald/internal/kube/kubetest"
 	"heraldlb.io/herald/internal/kube/kubetest/apiserver"
 	"heraldlb.io/herald/internal/service"
@@ -67,12 +69,15 @@ func newCluster(b *testing.B, s setting) *cluster {
 	c.await("the real node steers", c.steers)
 	c.awaitQuiet(time.Second, 0)
 
-	c.played.startReports(b, c.api)
+	c.played.startReports(b, c.api, c.apps)
 	if c.hasBGP() {
 		c.stopCopies = startCopies(b, c.api, c.nodes)
 	}
+	c.awaitReports()
 	c.startProgram(controller, nil, "controller", c.apiFlags(controller, nil)...)
-	c.await("the controller leads", func() error { return expect(c.api.NodeSummary(realNode.String()) != nil, "it has written nothing") })
+	c.await("the controller leads", func() error {
+		return expect(len(c.api.Pool(poolName).Status.Conditions) > 0, "the pool has no status")
+	})
 	c.awaitQuiet(time.Second, 0)
 	return c
 }
@@ -232,6 +237,23 @@ func (c *cluster) hasApplied(a app) error {
 		return expect(len(c.wire.passesOn(a.addr, ack)) > 0, "no node is asked for unknown connections to %s", a.addr)
 	}
 	return nil
+}
+
+// awaitReports returns when the played nodes no longer write. Until then, a controller would take addresses for unannounced.
+func (c *cluster) awaitReports() {
+	c.await("the played nodes have reported", func() error {
+		before := c.writes()
+		time.Sleep(time.Second)
+		writes := c.writes() - before
+		return expect(len(c.api.All(kube.ResourceSpeakers)) == c.nodes && writes < 10, "there were %d writes in a second", writes)
+	})
+}
+
+// writes returns the number of all writes so far.
+func (c *cluster) writes() int {
+	n, err := strconv.Atoi(c.api.Version())
+	check(c.B, err)
+	return n
 }
 
 func (c *cluster) awaitAnnouncements() {

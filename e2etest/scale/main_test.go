@@ -27,13 +27,13 @@ import (
 )
 
 var (
-	sizes     = flag.String("sizes", "100x10,1000x10,1000x100,10000x100", "Services x nodes of each cluster, separated by commas")
-	repeats   = flag.Int("repeats", 6, "how many pods move, and how many Services are created: 2 to 20")
-	rounds    = flag.Int("rounds", 7, "how often a node dies in an idle cluster, and while pods move")
-	binaries  = flag.String("programs", "../../bin", "`directory` with the programs speaker and controller")
-	keep      = flag.String("keep", "", "`directory` for the programs' logs")
-	profiles  = flag.Bool("perf", false, "also write a profile of each kind of event to -keep, with perf")
-	patience  = flag.Duration("patience", 4*time.Minute, "how long to wait for each effect")
+	sizes    = flag.String("sizes", "100x10,1000x10,1000x100,10000x100", "Services x nodes of each cluster, separated by commas")
+	repeats  = flag.Int("repeats", 6, "how many pods move, and how many Services are created: 2 to 20")
+	rounds   = flag.Int("rounds", 7, "how often a node dies in an idle cluster, and while pods move")
+	binaries = flag.String("programs", "../../bin", "`directory` with the programs speaker and controller")
+	keep     = flag.String("keep", "", "`directory` for the programs' logs")
+	profiles = flag.Bool("perf", false, "also write a profile of each kind of event to -keep, with perf")
+	patience = flag.Duration("patience", 4*time.Minute, "how long to wait for each effect")
 )
 
 func TestMain(m *testing.M) { nettest.Main(m, func() { parts.FetchRouters(os.Stderr) }) }

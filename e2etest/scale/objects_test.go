@@ -72,7 +72,7 @@ func (s setting) settledStatus(a app) corev1.ServiceStatus {
 		return metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: message, LastTransitionTime: metav1.Now()}
 	}
 	return corev1.ServiceStatus{
-		LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: addr}}},
+		LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: addr, IPMode: new(corev1.LoadBalancerIPModeVIP)}}},
 		Conditions: []metav1.Condition{
 			condition(service.ConditionAllocated, service.ReasonAssigned, service.Holds+addr+" from pool "+poolName),
 			condition(service.ConditionAnnounced, service.ReasonAnnounced, addr+" is announced "+how),
@@ -146,6 +146,7 @@ func (c *cluster) create(a app) {
 	c.api.Create("endpointslices", a.endpoints())
 	svc := a.service()
 	if a.addr.IsValid() {
+		svc.Annotations = map[string]string{service.AnnotationPool: poolName, service.AnnotationAllocated: a.addr.String()}
 		svc.Status = c.settledStatus(a)
 	}
 	c.api.Create("services", svc)

@@ -44,7 +44,7 @@ type reporter struct {
 }
 
 // startReports makes the played nodes report. Their status is like that of the real node.
-func (p *played) startReports(b *testing.B, api *kubetest.API) {
+func (p *played) startReports(b *testing.B, api *kubetest.API, apps []app) {
 	cfg := api.Config()
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return withoutCopies{next} })
 	client, err := kube.NewClient(cfg, "played")
@@ -61,14 +61,16 @@ func (p *played) startReports(b *testing.B, api *kubetest.API) {
 		r.reporters[n] = &reporter{Reporter: one, uid: api.Node(n.String()).UID, attempts: map[netip.Addr]v1beta1.Attempt{}}
 		running.Go(func() { one.Run(b.Context()) })
 	}
+	for _, a := range apps {
+		p.mu.Lock() // not for all at once: ARP requests need it too
+		p.reports = r
+		p.report(a.addr)
+		p.mu.Unlock()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.reports = r
-	for addr := range p.apps {
-		p.report(addr)
-	}
-	p.reportStatus()
 	p.reportAttempts()
+	p.reportStatus() // reporters write nothing before this
 }
 
 // reportStatus updates the Speakers of the nodes that run.
