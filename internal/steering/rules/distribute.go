@@ -40,15 +40,15 @@ func (g *groups) node(name string) fmt.Stringer {
 }
 
 // add adds a group with its buckets, and returns its number.
-func (g *groups) add(nodes []steering.Node, by division) fmt.Stringer {
-	name := by.name + " " + steering.Set{Nodes: nodes}.Name()
+func (g *groups) add(group steering.Group) fmt.Stringer {
+	name := group.Name()
 	if g.numbers[name] == nil {
-		group, serving := g.numbering.of("group", name), by.serving(nodes)
+		number, serving := g.numbering.of("group", name), group.Serving()
 		all := g.buckets[len(serving)]
 		for bucket, i := range serving {
-			all = append(all, Element{Key: Pair(group, bucketNumbers[bucket]), Data: g.node(nodes[i].Name)})
+			all = append(all, Element{Key: Pair(number, bucketNumbers[bucket]), Data: g.node(group.Nodes[i].Name)})
 		}
-		g.numbers[name], g.buckets[len(serving)] = group, all
+		g.numbers[name], g.buckets[len(serving)] = number, all
 	}
 	return g.numbers[name]
 }
@@ -59,37 +59,6 @@ var bucketNumbers = func() (out [steering.Buckets]Value) {
 	}
 	return out
 }()
-
-// division is a way to give buckets to nodes.
-type division struct {
-	name    string
-	serving func([]steering.Node) []int
-}
-
-var stable, even = division{"stable", steering.Serving}, division{"even", steering.Evenly}
-
-// grouping returns the nodes of a set that serve one kind of traffic, or none.
-type grouping func(steering.Set) ([]steering.Node, division)
-
-func forTCP(s steering.Set) ([]steering.Node, division) {
-	switch {
-	case s.ByClient:
-		return nil, stable
-	case s.TCP == nil:
-		return s.Nodes, stable
-	}
-	return s.TCP, even
-}
-
-func forAffinity(s steering.Set) ([]steering.Node, division) {
-	if !s.ByClient {
-		return nil, stable
-	}
-	return s.ForTCP(), stable
-}
-
-func forUDP(s steering.Set) ([]steering.Node, division)    { return s.UDP, stable }
-func forOthers(s steering.Set) ([]steering.Node, division) { return s.Nodes, stable }
 
 // distribute returns the rule that sends the packets from a link to the nodes that serve them.
 func (s steer) distribute(l steering.Link, v version) Rule {
@@ -123,25 +92,22 @@ func (n node) having(property func(steering.Set) bool) iter.Seq[netip.Addr] {
 // other protocols than TCP does not depend on it. The entry node answers pings itself, and searches for the connection of an ICMP error.
 func (s steer) findGroup(v version) (rules []Rule) {
 	byClient := s.findNode("by-client"+v.name, v.source)
-	affinity := NewRule(Is(Transport, TCP), s.groupOf("affinity", v, forAffinity), byClient)
+	affinity := NewRule(Is(Transport, TCP), s.groupOf("affinity", v, steering.Set.WithAffinity), byClient)
 	if s.RewrittenAt == "" {
 		byPort := s.findNode("by-port"+v.name, v.source, TCPSourcePort)
-		rules = []Rule{NewRule(v.unfragmented(), Is(Transport, TCP), s.groupOf("tcp", v, forTCP), byPort), affinity}
+		rules = []Rule{NewRule(v.unfragmented(), Is(Transport, TCP), s.groupOf("tcp", v, steering.Set.ByPort), byPort), affinity}
 	} else {
 		rules = []Rule{affinity, NewRule(Is(Transport, TCP), Accept).Because("the network changes some packets between nodes")}
 	}
 	return append(rules,
-		NewRule(Is(Transport, UDP), s.groupOf("udp", v, forUDP), byClient),
-		NewRule(IsNot(Transport, v.icmp), s.groupOf("other", v, forOthers), byClient),
+		NewRule(Is(Transport, UDP), s.groupOf("udp", v, steering.Set.Datagrams), byClient),
+		NewRule(IsNot(Transport, v.icmp), s.groupOf("other", v, steering.Set.Rest), byClient),
 	)
 }
 
 // groupOf returns the statement that finds the group for a kind of traffic. Its rule ends if the address has none.
-func (s steer) groupOf(kind string, v version, group grouping) Assign {
-	hasGroup := func(set steering.Set) bool {
-		nodes, _ := group(set)
-		return len(nodes) > 0
-	}
+func (s steer) groupOf(kind string, v version, group func(steering.Set) steering.Group) Assign {
+	hasGroup := func(set steering.Set) bool { return len(group(set).Nodes) > 0 }
 	number := func(addr netip.Addr) fmt.Stringer { return s.groups.add(group(s.node.Sets[s.Addresses[addr]])) }
 	groups := s.byAddress(Set{Name: "groups" + v.name + "-" + kind, Data: Priority}, v, s.having(hasGroup), number)
 	return Assign{Field: Priority, To: Mapped{Key: v.destination, Map: groups}}

@@ -2,7 +2,7 @@
 //
 // Steering has three tables. That of the family netdev sees packets before connection tracking and kube-proxy, and forwards
 // those that other nodes serve (steer.go, distribute.go, answers.go). Those of the two IP versions search for connections and UDP flows
-// that this node does not know (search.go, udp.go, copy.go), translate connections of pods (egress.go), and drop what the kernel
+// that this node does not know (search.go, turns.go, udp.go, copy.go), translate connections of pods (egress.go), and drop what the kernel
 // would route in vain (ping.go, flushed.go). Probes show whether this works (probe.go), and so do the packets that come back (rewritten.go).
 //
 // The rules have a deadline, after which the node serves all new connections that reach it. Searches end a minute later. It is a

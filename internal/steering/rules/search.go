@@ -1,17 +1,12 @@
 package rules
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"heraldlb.io/herald/internal/network"
 	. "heraldlb.io/herald/internal/ruleset"
-	"heraldlb.io/herald/internal/steering"
 )
 
 // The TTL tells a packet in a search from a client's. Hosts begin with 64, 128 or 255, so a client's packet arrives with one of
@@ -163,36 +158,13 @@ func (s search) unlessRenewed(then Verdict) []Rule {
 
 // unknown returns the rules for packets of connections that this node does not know.
 func (s search) unknown() []Rule {
-	asked := s.questions()
-	deadline := s.until(searchDeadlineChain)
-	var chains []Element
-	numbers := map[netip.Addr]fmt.Stringer{}
-	for _, one := range s.Searches {
-		if !s.canBegin(one) {
-			continue
-		}
-		one = s.reachable(one)
-		name := searchName(s.named("search"), one)
-		chain := Element{Key: s.kernel.Numbers.of("chain", name), Data: Goto(name)}
-		if s.isNew("number", name) {
-			s.chain(name, func() []Rule { return s.askInTurn(one) })
-			chains = append(chains, chain)
-		}
-		number := fmt.Stringer(chain.Key)
-		for _, addr := range one.Addresses {
-			numbers[addr] = number
-		}
+	rules := append(s.questions(), s.until(searchDeadlineChain))
+	turns := s.newTurns()
+	if slices.ContainsFunc(s.whole.Searches, s.canBegin) {
+		inTurn := Goto(s.chain(s.named("search"), turns.rules))
+		rules = append(rules, NewRule(turns.searchOfAddress(), IsNot(Priority, noPriority), inTurn).Because("none: no other node holds it"))
 	}
-	all := maps.Keys(s.Addresses)
-	if s.transport == udp {
-		all = slices.Values(s.UDP)
-	}
-	addresses := s.byAddress(Set{Name: s.named("addresses"), Data: Priority}, s.version, all, func(addr netip.Addr) fmt.Stringer {
-		return cmp.Or(numbers[addr], fmt.Stringer(noPriority))
-	})
-	searches := s.set(Set{Name: s.named("searches"), Key: Concat{Priority}, Data: Verdicts}, func() []Element { return chains })
-	numberOfSearch := Assign{Field: Priority, To: Mapped{Key: s.destination, Map: addresses}}
-	return append(asked, deadline, NewRule(numberOfSearch, VerdictMap{Key: Priority, Map: searches}).Because("none: no other node holds it"))
+	return rules
 }
 
 // question returns the rule for a packet about which another node asks.
@@ -258,28 +230,6 @@ func (s search) macsOf(node string) (out []network.MAC) {
 	return out
 }
 
-// canBegin reports whether a Search has an address and a node of this IP version.
-func (s search) canBegin(one steering.Search) bool {
-	return s.hasAny(one.Addresses) && !s.reachable(one).IsEmpty()
-}
-
-// reachable returns a Search with only the nodes that this IP version reaches.
-func (s search) reachable(one steering.Search) steering.Search {
-	unreachable := func(node string) bool {
-		leadsThere := func(p steering.Path) bool { return p.Node == node && p.IPv4 == (s.version == four) }
-		return len(s.unfiltered(node)) == 0 || slices.ContainsFunc(s.Skipped, leadsThere)
-	}
-	out := steering.Search{
-		Addresses: one.Addresses,
-		Ask:       slices.DeleteFunc(slices.Clone(one.Ask), unreachable),
-		Copy:      slices.DeleteFunc(slices.Clone(one.Copy), unreachable),
-	}
-	if len(out.Copy) == 0 && !unreachable(one.Last) {
-		out.Last = one.Last
-	}
-	return out
-}
-
 // unfiltered returns the paths to a node on which this one accepts the packets of clients that come back.
 func (s search) unfiltered(node string) []path {
 	return slices.DeleteFunc(slices.Clone(s.paths[node]), func(p path) bool { return slices.Contains(s.strict(), p.link.Interface) })
@@ -291,92 +241,6 @@ func (s search) strict() []string {
 		return nil
 	}
 	return s.kernel.Strict
-}
-
-// searchName returns the name of a chain for a Search. Names of nodes have no underscores.
-func searchName(kind string, one steering.Search) string {
-	nodes := strings.Join(one.Ask, "_")
-	if len(one.Copy) > 0 {
-		nodes += "__copy_" + strings.Join(one.Copy, "_")
-	}
-	if one.Last != "" {
-		nodes += "__last_" + one.Last
-	}
-	return identifier(kind, nodes)
-}
-
-// askInTurn returns the rules of a Search. The sender of a packet that comes back shows whose turn is next.
-func (s search) askInTurn(one steering.Search) (rules []Rule) {
-	begin := Jump(s.chain(s.named("begin"), s.begin))
-	end := Goto(s.chain(searchName(s.named("after"), one), func() []Rule { return s.afterAsking(one) }))
-	turn := func(i int) []Statement {
-		if i == len(one.Ask) {
-			return []Statement{end}
-		}
-		return []Statement{s.sendWith(askTTL), s.passTo(one.Ask[i])}
-	}
-	rules = append(rules, NewRule(Assign{Field: Priority, To: noPriority}))
-	if len(one.Copy) > 0 {
-		rules = append(rules, NewRule(Below(s.ttl, Uint8(earlierCopyTTL+1)), Drop).Because("a copy begins no search"))
-	} else if one.Last == "" && s.transport == tcp {
-		rules = append(rules, NewRule(Is(s.ttl, Uint8(unsureTTL)), s.remember(Update, s.unsure(), searchTime)))
-	}
-	rules = append(rules, s.checkReturned())
-	for i, node := range one.Ask {
-		for _, mac := range s.macsOf(node) {
-			back := NewRule(s.ttlBetween(backTTL, unsureTTL), Is(EtherSource, MAC(mac)))
-			rules = append(rules, back.Then(turn(i+1)...).Because("back from "+identifier(node)))
-		}
-	}
-	return append(rules, NewRule(begin), NewRule(turn(0)...))
-}
-
-// begin returns the rules that decide whether a packet begins a search.
-func (s search) begin() []Rule {
-	rules := []Rule{
-		NewRule(s.ttlBetween(lowestTTL, highestTTL), Drop).Because("left over from a search"),
-		NewRule(In(s.destination, s.flooded()), NotIn(s.flow, s.searched()), Accept).Because("as without steering"),
-	}
-	rules = append(rules, s.skipRewritten()...)
-	return append(rules,
-		NewRule(s.remember(Update, s.searched(), foundTime), Return),
-		NewRule(Remember{Change: Update, Set: s.overflowed(), Key: s.destination, Timeout: recentTime}),
-	)
-}
-
-// afterAsking returns the rules for a packet that all nodes have sent back.
-func (s search) afterAsking(one steering.Search) (rules []Rule) {
-	switch {
-	case len(one.Copy) > 0:
-		rules = append(rules, NewRule(s.sendWith(earlierCopyTTL)).Because("for the rules of an earlier version"))
-		for _, node := range one.Copy {
-			rules = append(rules, NewRule(Jump(s.chain(identifier("copy-to", node), func() []Rule { return s.copyTo(node, Return) }))))
-		}
-		return append(rules, NewRule(Drop))
-	case one.Last != "":
-		return []Rule{NewRule(s.sendWith(askTTL), s.passTo(one.Last)).Because("it has no rules, and sends nothing back")}
-	}
-	if s.transport == tcp {
-		// Neither of these is "not found". After a change of the timeouts, no packet fits its entry until the rules have followed.
-		rules = append(rules,
-			NewRule(AnyFlag{Field: State, Flags: EstablishedOrNew}, In(s.flow, s.unsure()), Drop).Because("another node may have it"),
-			NewRule(AnyFlag{Field: State, Flags: Established}, Accept).Because("only this node has an entry"),
-		)
-	}
-	if !s.NodeLost {
-		searches := max(s.transport.questionsPerSecond/len(one.Ask), 1)
-		flood := Remember{Change: Update, Set: s.flooded(), Key: s.destination, Timeout: floodTime}
-		rules = append(rules, NewRule(OverLimit{PerSecond: searches, Burst: searches}, flood))
-	}
-	return append(rules, NewRule(Goto(s.chain(s.named("not-found"), s.notFound))))
-}
-
-func (s search) notFound() []Rule {
-	return []Rule{
-		NewRule(s.remember(Update, s.recent(), recentTime), s.remember(Delete, s.searched(), 0)),
-		NewRule(AnyFlag{Field: State, Flags: Invalid}, Drop).Because("kube-proxy would not translate it"),
-		NewRule(Accept).Because("as without steering"),
-	}
 }
 
 func (s search) searched() string {

@@ -19,7 +19,7 @@ func (s search) flows() []Rule {
 	if !s.hasAny(s.whole.UDP) {
 		return nil
 	}
-	s.transport, s.Searches = udp, s.FlowSearches
+	s.transport, s.Searches, s.whole.Searches = udp, s.FlowSearches, s.whole.FlowSearches
 	return []Rule{NewRule(Is(Transport, UDP), Goto(s.chain(FlowChain, s.datagrams)))}
 }
 

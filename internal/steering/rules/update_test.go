@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -177,10 +178,13 @@ func TestPartsAddUpToTheWhole(t *testing.T) {
 	}
 }
 
-// withElementsApart is like canonical, with a line for each bucket and search.
+// byNumber matches the sets whose elements stay when no address uses them any more.
+var byNumber = regexp.MustCompile(`(map|set) (udp-)?(buckets-\d+|first-turn|next-turn|ends|copying) `)
+
+// withElementsApart is like canonical, with a line for each element of these sets.
 func withElementsApart(listing string) (out []string) {
 	for _, line := range canonical(listing) {
-		if heading, buckets, has := strings.Cut(line, "elements = { "); has && (strings.Contains(heading, "map buckets-") || strings.Contains(heading, "searches {")) {
+		if heading, buckets, has := strings.Cut(line, "elements = { "); has && byNumber.MatchString(heading) {
 			for bucket := range strings.SplitSeq(strings.TrimSuffix(buckets, " }"), ", ") {
 				out = append(out, heading+bucket)
 			}
