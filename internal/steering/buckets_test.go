@@ -126,6 +126,13 @@ func TestFewBucketsMoveLittleMoreThanTheyMust(t *testing.T) {
 		if least := 1 / float64(count+1); moved > least+0.15 {
 			t.Errorf("a node joins %d others, and %.2f of the buckets move: %.2f must", count, moved, least)
 		}
-		t.Log(count, moved)
+	}
+}
+
+func TestAddressesWithTheSameNodesShareTheirBuckets(t *testing.T) {
+	two, three := []Node{{"n1", 1}, {"n2", 1}}, []Node{{"n1", 1}, {"n2", 1}, {"n3", 1}}
+	sets := []Set{{}, {TCP: two}, {TCP: two, UDP: two}, {TCP: three}, {TCP: numbered(2), ByClient: true}}
+	if got, want := BucketsOf(sets), 2*fewestBuckets+weightedBuckets+Buckets; got != want {
+		t.Errorf("they have %d buckets, want %d", got, want)
 	}
 }

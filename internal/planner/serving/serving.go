@@ -114,7 +114,7 @@ func (s *Planner) entry(addr netip.Addr, now time.Time) *steering.Entry {
 	set := s.setOf(addr, pods, class.servers)
 	h.setOwner(s.Owner(addr), s.peers, now, own.soon)
 	h.update(class.receiversWith(h.owner), s.peers, now, own.soon)
-	e := &steering.Entry{Set: s.forRules(set, pods), Search: s.search.among(addr, h, class), Routed: s.cluster.Routed(addr)}
+	e := &steering.Entry{Set: s.ForRules(set, pods), Search: s.search.among(addr, h, class), Routed: s.cluster.Routed(addr)}
 	_, e.Served = slices.BinarySearch(h.receivers, s.cluster.Self)
 	if e.UDP = pods.Protocols.UDP; e.UDP {
 		h.flows.update(s.cluster.Self, s.search.flowReceivers(addr, h, set), s.peers, now, own.soon)
