@@ -7,9 +7,9 @@ import (
 	"maps"
 	"net/http"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -190,12 +190,18 @@ func (w withoutCopies) RoundTrip(r *http.Request) (*http.Response, error) {
 type copier struct {
 	api    *kubetest.API
 	nodes  []node
-	copied map[int]string // the content by number
+	copied map[int]original // by number
+}
+
+// original is a slice of the real node.
+type original struct {
+	version string
+	content apiserver.Object // see announcementsIn
 }
 
 // startCopies copies the real node's slices, and goes on until stop is called or the benchmark ends.
 func startCopies(b *testing.B, api *kubetest.API, nodes int) (stop func()) {
-	c := copier{api: api, copied: map[int]string{}}
+	c := copier{api: api, copied: map[int]original{}}
 	for n := observer; n < node(nodes); n++ {
 		c.nodes = append(c.nodes, n)
 	}
@@ -223,38 +229,34 @@ func startCopies(b *testing.B, api *kubetest.API, nodes int) (stop func()) {
 }
 
 func (c *copier) update() {
-	gone := maps.Clone(c.copied)
-	for _, slice := range c.api.All(kube.ResourceAnnouncementSlices) {
-		digits, isReal := strings.CutPrefix(apiserver.Field(slice, "metadata", "name"), realNode.String()+"-")
-		number, err := strconv.Atoi(digits)
-		if !isReal || err != nil {
+	const gap = 50 // after so many unused numbers, none follows
+	for number, last := 0, 0; number < last+gap; number++ {
+		slice := c.api.Get(apiserver.Ref{Resource: kube.ResourceAnnouncementSlices, Name: fmt.Sprintf("%s-%d", realNode, number)})
+		before, version := c.copied[number], apiserver.Field(slice, "metadata", "resourceVersion")
+		if version != "" || before.version != "" {
+			last = number
+		}
+		if version == before.version {
 			continue
 		}
 		content := announcementsIn(slice)
-		if len(content) == 0 {
-			continue
-		}
-		delete(gone, number)
-		if text := fmt.Sprintf("%s", content); text != c.copied[number] {
-			c.copied[number] = text
+		c.copied[number] = original{version, content}
+		if !reflect.DeepEqual(content, before.content) {
 			c.write(number, content)
-		}
-	}
-	for number := range gone {
-		delete(c.copied, number)
-		for _, n := range c.nodes {
-			_ = c.api.Server.Delete(copyRef(n, number)) // the controller may have done so
 		}
 	}
 }
 
-// announcementsIn returns the encoded fields of a slice that are the same on all nodes.
+// announcementsIn returns the encoded fields of a slice that are the same on all nodes, or nil.
 func announcementsIn(slice apiserver.Object) apiserver.Object {
 	content := apiserver.Object{}
 	for field, value := range slice {
 		if !slices.Contains([]string{"apiVersion", "kind", "metadata", "nodeName", "attempts"}, field) {
 			content[field] = encode(value)
 		}
+	}
+	if len(content) == 0 {
+		return nil
 	}
 	return content
 }
@@ -266,6 +268,10 @@ func encode(value any) json.RawMessage {
 
 func (c *copier) write(number int, content apiserver.Object) {
 	for _, n := range c.nodes {
+		if content == nil {
+			_ = c.api.Server.Delete(copyRef(n, number)) // the controller may have done so
+			continue
+		}
 		slice := maps.Clone(content)
 		slice["nodeName"], slice["metadata"] = n.String(), apiserver.Object{"labels": apiserver.Object{copyLabel: "true"}}
 		c.api.Put(copyRef(n, number), slice)
