@@ -45,24 +45,28 @@ func (x cost) beyond(idle cost) cost {
 	return x
 }
 
-// typical returns the median of each figure. Unlike the mean, it ignores what a timer or a collection of garbage adds to one event.
-func typical(costs []cost) (out cost) {
-	out.took = median(costs, func(c cost) time.Duration { return c.took })
-	for i := range programs {
-		out.cpu[i] = median(costs, func(c cost) time.Duration { return c.cpu[i] })
-		out.written[i] = median(costs, func(c cost) int64 { return c.written[i] })
+// least returns the least CPU time of each program, and the mean of the other figures. Timers, the collection of garbage and other
+// processes only add CPU time, and not to each event.
+func least(costs []cost) cost {
+	out := mean(costs)
+	for _, c := range costs {
+		for i := range programs {
+			out.cpu[i] = min(out.cpu[i], c.cpu[i])
+		}
 	}
 	return out
 }
 
-// median returns the mean of the two in the middle if the number is even.
-func median[T ~int64](costs []cost, figure func(cost) T) T {
-	var all []T
+func mean(costs []cost) (out cost) {
+	n := int64(len(costs))
 	for _, c := range costs {
-		all = append(all, figure(c))
+		out.took += c.took / time.Duration(n)
+		for i := range programs {
+			out.cpu[i] += c.cpu[i] / time.Duration(n)
+			out.written[i] += c.written[i] / n
+		}
 	}
-	slices.Sort(all)
-	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
+	return out
 }
 
 // during returns the cost of waiting.

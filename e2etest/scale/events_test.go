@@ -39,7 +39,7 @@ func (c *cluster) measureEvents() result {
 		seconds = append(seconds, c.during(time.Second))
 	}
 	stop()
-	r.idle = typical(seconds)
+	r.idle = mean(seconds)
 
 	repeat := func(event string, happen func(int)) {
 		defer c.profile(event)()
@@ -49,9 +49,9 @@ func (c *cluster) measureEvents() result {
 			happen(i)
 			time.Sleep(before.took + 700*time.Millisecond - c.used().took) // a speaker's next report would have to wait
 			c.awaitQuiet(600*time.Millisecond, *patience)
-			kinds[i%2] = append(kinds[i%2], c.used().since(before).beyond(r.idle))
+			kinds[i%2] = append(kinds[i%2], c.used().since(before).beyond(least(seconds)))
 		}
-		r.costs[event] = typical([]cost{typical(kinds[0]), typical(kinds[1])})
+		r.costs[event] = mean([]cost{least(kinds[0]), least(kinds[1])})
 	}
 	once := func(event string, happen func()) {
 		defer c.profile(event)()
