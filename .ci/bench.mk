@@ -11,7 +11,7 @@ bench: build images-host ## run benchmarks of pure packages, and of many Service
 ROUNDS ?= 20
 NODES ?= 3,30
 # Which faults and programs `make bench-l2` measures, such as '(link-cut|busy-cores)/Herald', which programs
-# `make bench-reboots` does, or which clusters `make bench-scale` does, such as 'BGP-AllNodes-.*x10\b' or 'failover'. Empty for all.
+# `make bench-reboots` does, or which clusters `make bench-scale` does, such as 'BGP-AllNodes' or 'failover'. Empty for all.
 CASES ?=
 # For how long `make bench-l2`, `make bench-bgp` and `make test-long` keep every core busy.
 BUSY ?= 10m
@@ -32,7 +32,7 @@ bench-steering: build ## measure what steering costs in new connections per seco
 	@mkdir -p dist
 	$(GO) test -run '^$$' -bench '^BenchmarkSteering$$' -benchtime 1x -timeout 1h ./e2etest/bench -rounds 50 | tee dist/bench-steering.txt
 
-# Further flags of `make bench-scale`, such as '-sizes 300x10,3000x10'. See e2etest/scale/main_test.go.
+# Further flags of `make bench-scale`, such as '-sizes 100x10,1000x10'. See e2etest/scale/main_test.go.
 SCALE ?=
 
 .PHONY: bench-scale
