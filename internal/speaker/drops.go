@@ -54,6 +54,9 @@ func newKernel(base basePart, reg prometheus.Registerer) *kernelPart {
 }
 
 func (k *kernelPart) update(c *changes) time.Time {
+	for addr := range c.addresses {
+		k.v4.used, k.v6.used = k.v4.used || addr.Is4(), k.v6.used || addr.Is6()
+	}
 	if !c.joined {
 		return time.Time{}
 	}
@@ -120,6 +123,8 @@ func (k *kernelPart) updateDrops() {
 // routing is what this node knows of its routes to distant hosts of an address family.
 type routing struct {
 	had bool
+	// used means that a Service has had an address of the family.
+	used bool
 	// lacks is an address that this node announces or serves although distant clients get no replies, or the zero Addr.
 	lacks netip.Addr
 }
@@ -138,7 +143,7 @@ func (k *kernelPart) updateRoutes() {
 	}{{&k.v4, true, four, six}, {&k.v6, false, six, four}} {
 		before := f.lacks
 		f.had, f.lacks = f.had || f.has, netip.Addr{}
-		if f.has || !f.had && !f.other {
+		if f.has || !f.used || !f.had && !f.other {
 			continue
 		}
 		steers := k.published.steering.Verdict.Works

@@ -145,3 +145,15 @@ func BenchmarkRoutedService(b *testing.B) {
 		})
 	}
 }
+
+// Most nodes have no route for IPv6, and look for addresses that would need one every two seconds.
+func TestMissingRouteOfAnUnusedFamilyCostsNothingForEachService(t *testing.T) {
+	allocations := func(services int) float64 {
+		k := partOf[*kernelPart](newRoutedLoop(t, services).Loop)
+		k.system.Uplinks = func(v4 bool) []string { return map[bool][]string{true: {"eth0"}}[v4] }
+		return testing.AllocsPerRun(10, k.updateRoutes)
+	}
+	if few, many := allocations(20), allocations(2000); many > few {
+		t.Errorf("a check makes %v allocations among 20 Services, and %v among 2,000", few, many)
+	}
+}
