@@ -50,6 +50,12 @@ func (a *app) everything(ctx context.Context, more ...part) (*report.Snapshot, *
 	if err != nil {
 		return nil, nil, err
 	}
+	if s.EndpointSlices == nil && s.SizeDependsOnPods() {
+		if err := endpointSlices.read(ctx, &reader{apiClient: client, connection: a.connection, out: s}); err != nil {
+			why := clarify("read "+string(endpointSlices.name), err).Error()
+			s.Unread = append(s.Unread, report.Unread{What: endpointSlices.name, Why: why, Optional: true})
+		}
+	}
 	s.Rights = s.RequiredRights()
 	if err := review(ctx, client, s); err != nil {
 		why := clarify("read "+string(report.InputRights), err).Error()

@@ -62,7 +62,12 @@ var (
 	MemoryLimitLow = declare(Problem{
 		ID: "MemoryLimitLow", Check: CheckPods, Severity: Warning,
 		Meaning: "a container needs more than four fifths of its memory limit in a cluster of this size",
-		Remedy:  "set resources.limits.memory of the container to twice its need, in the chart's values or your kustomization",
+		Remedy:  raiseMemory,
+	})
+	ManyBuckets = declare(Problem{
+		ID: "MemoryLimitLow", Check: CheckPods, Severity: Warning,
+		Meaning: "the steering container needs that much for distribution AllNodes, mostly for UDP or session affinity",
+		Remedy:  raiseMemory + ", or give these Services an advertisement with distribution EntryNode or followPods: false",
 	})
 	ReportsIgnored = declare(Problem{
 		ID: "ReportsIgnored", Check: CheckSpeakers, Severity: Warning,
@@ -115,6 +120,8 @@ var (
 		Remedy:  "synchronize the clocks of all machines, for example with NTP",
 	})
 )
+
+const raiseMemory = "set resources.limits.memory of the container to twice its need, in the chart's values or your kustomization"
 
 const separateClasses = "let only one of them serve Services without a class: " +
 	"run Herald's controller with --lb-class=" + service.Class + ", or remove the other one. " +

@@ -119,20 +119,21 @@ func TestOneRoutedServiceReachesAllDrivers(t *testing.T) {
 	expect("it is deleted", 5, "[]")
 }
 
-// Allocated bytes stand for the cost, because times vary.
-func TestCostOfARoutedServiceDoesNotGrowWithOtherServices(t *testing.T) {
-	allocated := func(services int) uint64 {
-		r := newRoutedLoop(t, services)
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		for range 100 {
-			r.comeAndGo()
-		}
-		runtime.ReadMemStats(&after)
-		return after.TotalAlloc - before.TotalAlloc
+// allocatedBy returns how many bytes a function allocates in a call. They stand for its cost, because times vary.
+func allocatedBy(f func()) uint64 {
+	const calls = 200
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range calls {
+		f()
 	}
-	if few, many := allocated(200), allocated(2000); many > 2*few {
-		t.Errorf("a Service allocates %d bytes among 200 others, and %d among 2,000", few/100, many/100)
+	runtime.ReadMemStats(&after)
+	return (after.TotalAlloc - before.TotalAlloc) / calls
+}
+
+func TestCostOfARoutedServiceDoesNotGrowWithOtherServices(t *testing.T) {
+	if few, many := allocatedBy(newRoutedLoop(t, 200).comeAndGo), allocatedBy(newRoutedLoop(t, 2000).comeAndGo); many > 2*few {
+		t.Errorf("a Service allocates %d bytes among 200 others, and %d among 2,000", few, many)
 	}
 }
 

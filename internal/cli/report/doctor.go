@@ -45,7 +45,7 @@ var inputs = map[problem.Check][]Input{
 	problem.CheckKubernetes:    {InputServerVersion},
 	problem.CheckPermissions:   {InputRights},
 	problem.CheckControllers:   {InputDeployment, InputLease},
-	problem.CheckPods:          {InputPods},
+	problem.CheckPods:          {InputPods, InputEndpointSlices},
 	problem.CheckVersions:      {InputSpeakers, InputLease},
 	problem.CheckSpeakers:      {InputSpeakers},
 	problem.CheckServicePath:   {InputSpeakers},

@@ -1,14 +1,19 @@
 package report
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/problem"
+	"heraldlb.io/herald/internal/service"
 )
 
 func limitedTo(name, memory string) corev1.Container {
@@ -48,6 +53,55 @@ func TestDoctorWarnsBeforeAMemoryLimitIsReached(t *testing.T) {
 		if got := strings.Join(named, " "); got != c.want {
 			t.Errorf("%s: doctor names %q, want %q", c.name, got, c.want)
 		}
+	}
+}
+
+// spread returns 20 nodes and 300 Services like that of steered, each with pods on three other nodes.
+func spread(words string) *Snapshot {
+	s := steered(words)
+	s.DaemonSet = &appsv1.DaemonSet{}
+	for i := len(s.Nodes); i < 20; i++ {
+		node, speaker := s.Nodes[0].DeepCopy(), s.Speakers[0].DeepCopy()
+		node.Name = fmt.Sprint("n", i+1)
+		speaker.Name = node.Name
+		s.Nodes, s.Speakers = append(s.Nodes, *node), append(s.Speakers, *speaker)
+	}
+	s.Resources.Pools[0].Spec.Addresses = []string{"192.0.2.0/23"}
+	first, pods, random := s.Services[0], s.EndpointSlices[0], rand.New(rand.NewPCG(1, 2))
+	for i := 2; i <= 300; i++ {
+		svc, slice := first.DeepCopy(), pods.DeepCopy()
+		svc.Name, svc.Status.LoadBalancer.Ingress[0].IP = fmt.Sprint("s", i), fmt.Sprintf("192.0.%d.%d", 2+i/250, 1+i%250)
+		svc.Annotations[service.AnnotationAllocated] = svc.Status.LoadBalancer.Ingress[0].IP
+		slice.Labels[discoveryv1.LabelServiceName], slice.Endpoints = svc.Name, nil
+		for _, node := range random.Perm(len(s.Nodes))[:3] {
+			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{NodeName: &s.Nodes[node].Name})
+		}
+		s.Services, s.EndpointSlices = append(s.Services, *svc), append(s.EndpointSlices, *slice)
+	}
+	return s
+}
+
+func TestDoctorWarnsBeforeBucketsOutgrowTheSteeringContainer(t *testing.T) {
+	for words, want := range map[string]string{
+		"TCP AllNodes":          "",
+		"TCP affinity":          "",
+		"TCP affinity AllNodes": "above all in namespace default",
+	} {
+		s := spread(words)
+		s.DaemonSet.Spec.Template.Spec.Containers = []corev1.Container{limitedTo("steering", "192Mi")}
+		found := lowMemoryLimits(s, nil)
+		if (len(found) > 0) != (want != "") || want != "" && !strings.HasSuffix(found[0].Message, want) {
+			t.Errorf("%s: doctor finds %+v with %+v, want %q", words, found, s.size(), want)
+		}
+	}
+	s := spread("TCP BGP")
+	s.DaemonSet.Spec.Template.Spec.Containers = []corev1.Container{limitedTo("steering", "192Mi")}
+	everywhere := s.size().Searches
+	for i := range s.Services {
+		s.Services[i].Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	}
+	if local := s.size().Searches; everywhere != 0 || local < 200 || local > 300 {
+		t.Errorf("the Services have %d searches with policy Cluster, and %d with Local", everywhere, local)
 	}
 }
 
