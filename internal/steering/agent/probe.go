@@ -33,7 +33,7 @@ func (s *server) probe(ctx context.Context) {
 		}
 		again = nil
 		s.mu.Lock()
-		table, hasRules := s.table.Clone(), len(s.table.Addresses) > 0 && !s.fault.Exists()
+		table, hasRules := s.table.Only(s.table.ProbeAddresses()), len(s.table.Addresses) > 0 && !s.fault.Exists()
 		s.mu.Unlock()
 		if !hasRules {
 			continue
