@@ -32,13 +32,7 @@ type result struct {
 
 func (c *cluster) measureEvents() result {
 	r := result{setting: c.setting, costs: map[string]cost{}, limits: c.limits}
-	c.awaitQuiet(2*time.Second, *patience) // the node checks ten addresses per second, and reports each first result
-	stop := c.profile("idle")
-	var seconds []cost
-	for range 5 {
-		seconds = append(seconds, c.during(time.Second))
-	}
-	stop()
+	seconds := c.idleSeconds()
 	r.idle = mean(seconds)
 
 	repeat := func(event string, happen func(int)) {
@@ -78,6 +72,21 @@ func (c *cluster) measureEvents() result {
 		check(c.B, err)
 	}
 	return r
+}
+
+// idleSeconds returns the costs of some seconds in a row in which nothing has happened. Busier ones would hide the cost of events.
+func (c *cluster) idleSeconds() (seconds []cost) {
+	defer c.profile("idle")()
+	c.await("the programs are idle", func() error {
+		c.awaitQuiet(time.Second, *patience) // the node checks ten addresses per second, and reports each first result
+		seconds = nil
+		for range 5 {
+			seconds = append(seconds, c.during(time.Second))
+		}
+		idle := mean(seconds)
+		return expect(idle.written == [programs]int64{} && slices.Max(idle.cpu[:]) < idle.took/20, "a second costs %+v", idle)
+	})
+	return seconds
 }
 
 // movePod moves the only pod of a Service to the real node if i is even. With ARP, the address follows it. Otherwise, it moves one

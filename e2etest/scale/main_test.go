@@ -85,6 +85,8 @@ func settings(b *testing.B) (all []setting) {
 // BenchmarkScale prints its results as Markdown. It fails if they exceed a limit.
 func BenchmarkScale(b *testing.B) {
 	nettest.NeedNamespaces(b)
+	// Members that wait for a core seem dead. This gives the benchmark's own session priority, as .ci/test does.
+	_ = os.WriteFile("/proc/self/autogroup", []byte("-10"), 0)
 	// With more threads than cores, the kernel runs a played member that wakes up before the busy API server.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(8, runtime.NumCPU())))
 	defer debug.SetGCPercent(debug.SetGCPercent(300))
@@ -96,8 +98,6 @@ func BenchmarkScale(b *testing.B) {
 	for _, distribution := range distributions {
 		s := setting{v1beta1.ProtocolL2, distribution, 2000, 10, gossip.DetectFast}
 		b.Run("failover-"+string(distribution), func(b *testing.B) {
-			// Members that wait for a core seem dead. This gives the benchmark's own session priority, as .ci/test does.
-			_ = os.WriteFile("/proc/self/autogroup", []byte("-10"), 0)
 			failovers = append(failovers, newCluster(b, s).measureFailover())
 		})
 	}

@@ -23,7 +23,6 @@ const gossipKey = "the key of the benchmark's gossip"
 // member is the gossip member of a played node.
 type member struct {
 	*gossip.Ring
-	node    node
 	dead    atomic.Bool // nothing leaves its port
 	cancel  func()
 	running sync.WaitGroup
@@ -31,9 +30,10 @@ type member struct {
 
 // startMember starts a member that joins by the observer. If it contacted all others, 100 of them would overload this process.
 func startMember(n node, s setting) *member {
-	m := &member{node: n}
+	m := &member{}
+	poweredOff.Delete(n)
 	m.Ring = gossip.New(gossip.Config{
-		Node: n.String(), Bind: n.gossipAddr(), Label: "herald", Detection: s.detection, Listen: m.listen,
+		Node: n.String(), Bind: n.gossipAddr(), Label: "herald", Detection: s.detection, Listen: m.listen, Answers: kernelAnswers,
 		Secret: func() ([]byte, error) { return []byte(gossipKey), nil },
 	}, log.NewNopLogger(), prometheus.NewRegistry())
 	m.Want([]gossip.Peer{{Node: observer.String(), Addr: observer.gossipAddr(), Ready: true}})
@@ -43,6 +43,16 @@ func startMember(n node, s setting) *member {
 	m.running.Go(func() { m.Run(ctx) })
 	return m
 }
+
+// kernelAnswers replaces the probes of played members. After false alarms, theirs would use both cores, and cause further ones.
+func kernelAnswers(_ time.Duration, ports ...netip.AddrPort) bool {
+	n, _ := nodeWithAddr(ports[0].Addr())
+	_, isOff := poweredOff.Load(n)
+	return !isOff
+}
+
+// poweredOff has the nodes that are dead.
+var poweredOff sync.Map
 
 // health is that of a node that steers.
 func (n node) health() network.Health {

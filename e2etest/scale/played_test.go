@@ -276,6 +276,7 @@ func (p *played) kill(b *testing.B, n node) time.Time {
 	m := p.members[n]
 	delete(p.members, n)
 	m.stop()
+	poweredOff.Store(n, true)
 	at := time.Now()
 	check(b, n.changeAddress(netlink.AddrDel))
 	b.Cleanup(m.running.Wait)
