@@ -28,7 +28,7 @@ func newEgressPart(base basePart) *egressPart {
 func (p *egressPart) update(f *facts) time.Duration {
 	if f.acting {
 		nodes := f.speakers.Egress()
-		p.conditions.update(p.state, func(e *serviceState) *metav1.Condition { return egressCondition(e, nodes[e.key]) })
+		p.conditions.update(p.state, maps.Keys(nodes), func(e *serviceState) *metav1.Condition { return egressCondition(e, nodes[e.key]) })
 	}
 	return 0
 }

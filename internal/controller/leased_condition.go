@@ -3,9 +3,11 @@ package controller
 import (
 	"fmt"
 	"strings"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/problem"
@@ -16,14 +18,15 @@ import (
 // it has, the condition is about the new one.
 func (p *leasePart) updateLeased(all []*lease, now time.Time) {
 	of := map[*serviceState]*lease{}
+	var keys []types.NamespacedName
 	for _, l := range all {
 		for _, e := range l.services {
 			if of[e] == nil || l.ordered {
-				of[e] = l
+				of[e], keys = l, append(keys, e.key)
 			}
 		}
 	}
-	p.conditions.update(p.state, func(e *serviceState) *metav1.Condition {
+	p.conditions.update(p.state, slices.Values(keys), func(e *serviceState) *metav1.Condition {
 		if of[e] == nil {
 			return nil
 		}

@@ -153,14 +153,9 @@ func (s *conditionSet) get(b *state, e *serviceState) *metav1.Condition {
 	return s.of[e]
 }
 
-// update replaces the conditions of all Services.
-func (s *conditionSet) update(b *state, next func(*serviceState) *metav1.Condition) {
-	s.updateSome(b, maps.Keys(b.services), next)
-}
-
-// updateSome is update for a part that reports only on some Services. Any other one is asked for only if it has the condition or
-// has changed, so that one change does not cost a walk over all.
-func (s *conditionSet) updateSome(b *state, some iter.Seq[types.NamespacedName], next func(*serviceState) *metav1.Condition) {
+// update replaces the conditions. some are the Services that the part knows something about. next is called for any other one only
+// if it has the condition or has changed, so that one change does not cost a walk over all.
+func (s *conditionSet) update(b *state, some iter.Seq[types.NamespacedName], next func(*serviceState) *metav1.Condition) {
 	keys := maps.Clone(b.unreviewed)
 	if s.of == nil {
 		some = maps.Keys(b.services)
