@@ -41,7 +41,10 @@ var helpers = []string{"internal/kube/kubetest", "internal/cluster/clustertest",
 
 // anywhere are the packages that know nothing of Herald's work and may be imported from every floor that is not
 // pure.
-var anywhere = []string{"internal/cmdline", "internal/idle", "internal/metrics", "internal/privilege", "internal/probe", "internal/sockets", "internal/watchdog"}
+var anywhere = []string{
+	"internal/clients", "internal/cmdline", "internal/idle", "internal/metrics", "internal/privilege", "internal/probe", "internal/sockets",
+	"internal/watchdog",
+}
 
 // pure are the packages that decide: no API client, no socket, no network library, in their own code or below it.
 var pure = []string{"internal/config", "internal/service", "internal/election", "internal/network", "internal/ruleset",

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"heraldlb.io/herald/internal/sockets"
+	"heraldlb.io/herald/internal/clients"
 )
 
 // labelHeader is the first byte of a packet with a cluster label. The length of the label and the label follow.
@@ -39,15 +39,15 @@ type transport struct {
 	stop    sync.Once
 	running sync.WaitGroup
 
-	nodes, others sockets.Budget // of received streams
+	nodes, others clients.Budget // of received streams
 }
 
 func newTransport(ring *Ring, port Port) *transport {
 	return &transport{
 		ring: ring, port: port,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}),
-		nodes:  sockets.Budget{Places: nodeStreams, Bytes: nodeBytes},
-		others: sockets.Budget{Places: otherStreams, Bytes: otherBytes},
+		nodes:  clients.Budget{Places: nodeStreams, Bytes: nodeBytes},
+		others: clients.Budget{Places: otherStreams, Bytes: otherBytes},
 	}
 }
 
@@ -100,7 +100,7 @@ func (t *transport) accept() {
 
 // admit puts a connection under the limits for its address.
 func (t *transport) admit(conn net.Conn) net.Conn {
-	if t.ring.expects(sockets.Host(conn.RemoteAddr().String())) {
+	if t.ring.expects(clients.Host(conn.RemoteAddr().String())) {
 		return t.nodes.Admit(conn)
 	}
 	return t.others.Admit(conn)

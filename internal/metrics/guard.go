@@ -12,7 +12,7 @@ import (
 	"github.com/go-kit/log/level"
 	"k8s.io/apimachinery/pkg/util/cache"
 
-	"heraldlb.io/herald/internal/sockets"
+	"heraldlb.io/herald/internal/clients"
 )
 
 type Reviewer interface {
@@ -42,7 +42,7 @@ type guard struct {
 	reviewer Reviewer
 	logger   log.Logger
 	turns    chan struct{}
-	waiting  sockets.Budget        // for a turn
+	waiting  clients.Budget        // for a turn
 	answers  *cache.LRUExpireCache // by hash of the token, which itself is not stored
 }
 
@@ -54,7 +54,7 @@ type answer struct {
 func newGuard(r Reviewer, logger log.Logger) *guard {
 	return &guard{
 		reviewer: r, logger: logger, answers: cache.NewLRUExpireCache(maxAnswers),
-		turns: make(chan struct{}, maxReviews), waiting: sockets.Budget{Places: maxWaiting},
+		turns: make(chan struct{}, maxReviews), waiting: clients.Budget{Places: maxWaiting},
 	}
 }
 
@@ -67,7 +67,7 @@ func (g *guard) admit(next http.Handler) http.Handler {
 			http.Error(w, "a bearer token is needed", http.StatusUnauthorized)
 			return
 		}
-		a, err := g.review(r.Context(), sockets.Host(r.RemoteAddr), token, r.URL.Path)
+		a, err := g.review(r.Context(), clients.Host(r.RemoteAddr), token, r.URL.Path)
 		switch {
 		case err != nil:
 			level.Debug(g.logger).Log("msg", "cannot find out who wants to read the metrics", "err", err)

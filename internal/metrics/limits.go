@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"heraldlb.io/herald/internal/sockets"
+	"heraldlb.io/herald/internal/clients"
 )
 
 // This file limits what clients can cost the process. Any host can reach the port of a speaker, and any pod that of a controller.
@@ -33,8 +33,8 @@ func Serve(srv *http.Server, l net.Listener) error {
 	}
 	l = &listener{
 		Listener: l,
-		local:    sockets.Budget{Places: maxConnections, Bytes: maxRequestBytes},
-		remote:   sockets.Budget{Places: maxConnections, Bytes: maxRequestBytes},
+		local:    clients.Budget{Places: maxConnections, Bytes: maxRequestBytes},
+		remote:   clients.Budget{Places: maxConnections, Bytes: maxRequestBytes},
 	}
 	if srv.TLSConfig != nil {
 		return srv.ServeTLS(l, "", "")
@@ -48,7 +48,7 @@ type connKey struct{}
 // listener has a budget of its own for clients on this host, so that no other host can fail a speaker's probes.
 type listener struct {
 	net.Listener
-	local, remote sockets.Budget
+	local, remote clients.Budget
 }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -56,7 +56,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sockets.Host(conn.RemoteAddr().String()) == sockets.Host(conn.LocalAddr().String()) {
+	if clients.Host(conn.RemoteAddr().String()) == clients.Host(conn.LocalAddr().String()) {
 		return l.local.Admit(conn), nil
 	}
 	return l.remote.Admit(conn), nil
@@ -64,11 +64,11 @@ func (l *listener) Accept() (net.Conn, error) {
 
 // limitScrapes passes at most maxScrapes requests to next at once.
 func limitScrapes(next http.Handler) http.Handler {
-	budget, turns := &sockets.Budget{Places: maxScrapes}, make(chan struct{}, maxScrapes)
+	budget, turns := &clients.Budget{Places: maxScrapes}, make(chan struct{}, maxScrapes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		waiting, cancel := context.WithCancel(r.Context())
 		defer cancel()
-		share := budget.Join(sockets.Host(r.RemoteAddr), func() {
+		share := budget.Join(clients.Host(r.RemoteAddr), func() {
 			cancel()
 			if conn, ok := r.Context().Value(connKey{}).(net.Conn); ok {
 				go conn.Close() // with TLS, this waits for a client that does not read

@@ -1,5 +1,5 @@
 // Package sockets contains what several of Herald's own sockets need: a priority for their packets, filters that
-// drop unwanted ones in the kernel, limits for clients that are not authenticated, and the format of TCP segments.
+// drop unwanted ones in the kernel, and the format of TCP segments.
 package sockets
 
 import (

@@ -1,4 +1,5 @@
-package sockets
+// Package clients limits what clients can cost a server before they are authenticated. It works on each operating system.
+package clients
 
 import (
 	"net"
