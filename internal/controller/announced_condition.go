@@ -111,7 +111,7 @@ func (c *Controller) updateAnnounced() {
 		return
 	}
 	if s.states == nil {
-		s.setStates(s.evaluate().States)
+		s.setStates(s.evaluate())
 	}
 	now := time.Now()
 	for range announcedBatch {

@@ -483,3 +483,27 @@ func TestEventsFollowThePodsOfAServiceWithNodeAddresses(t *testing.T) {
 		}
 	}
 }
+
+// A node with many announcements writes the loss of their peers only later.
+func TestPeerCountsOnlyWhileItsSessionIsEstablished(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.pool("lan", "192.0.2.1-192.0.2.9")
+		w.node("n1")
+		w.start("")
+		w.service("shop")
+		w.announces("n1", byBGP("n1", "192.0.2.1", "tor"))
+		session := func(state string) {
+			w.EditSpeaker("n1", func(s *v1beta1.Speaker) {
+				s.Status.Sessions = []v1beta1.BGPSession{{Peer: "other", State: "Established"}, {Peer: "tor", State: state}}
+			})
+		}
+		session("Established")
+		w.says("the session is up", "shop", "True Announced 192.0.2.1 is announced by BGP")
+		session("Idle")
+		w.says("it has ended", "shop", "False "+service.ReasonNoSession+
+			" 192.0.2.1 is not announced: none of its nodes has an established BGP session: see status.sessions of the Speakers")
+		session("Established")
+		w.says("it is back", "shop", "True Announced 192.0.2.1 is announced by BGP")
+	})
+}

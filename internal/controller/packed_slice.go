@@ -46,7 +46,7 @@ type content struct {
 type announcementDetails struct {
 	role            v1beta1.AnnouncementRole
 	protocol        v1beta1.AnnouncementProtocol
-	hasPeers        bool
+	peers           string // separated by spaces
 	reason, message string
 }
 
@@ -60,7 +60,7 @@ func trimSlice(obj any) (any, error) {
 	p.entries = make([]entry, 0, len(s.Announcements)+len(s.Attempts))
 	for _, a := range s.Announcements {
 		c := content{service: types.NamespacedName{Namespace: a.Namespace, Name: a.Name}, address: a.Address}
-		c.announcement = unique.Make(announcementDetails{a.Role, a.Protocol, len(a.Peers) > 0, a.Reason, a.Message})
+		c.announcement = unique.Make(announcementDetails{a.Role, a.Protocol, strings.Join(a.Peers, " "), a.Reason, a.Message})
 		p.entries = append(p.entries, entry{unique.Make(c), a.Since.UnixMicro()})
 	}
 	for _, a := range s.Attempts {
@@ -86,9 +86,6 @@ func compareServices(x, y types.NamespacedName) int {
 
 func (e entry) service() types.NamespacedName { return e.content.Value().service }
 
-// anyPeer replaces the peers of an announcement, because only their presence matters.
-var anyPeer = []string{"any"}
-
 // unpack returns the announcement or the attempt. The other result is nil.
 func (e entry) unpack() (*v1beta1.Announcement, *v1beta1.Attempt) {
 	c, since := e.content.Value(), metav1.NewMicroTime(time.UnixMicro(e.since))
@@ -100,10 +97,7 @@ func (e entry) unpack() (*v1beta1.Announcement, *v1beta1.Attempt) {
 	d := c.announcement.Value()
 	a := &v1beta1.Announcement{
 		Namespace: c.service.Namespace, Name: c.service.Name, Address: c.address, Since: since,
-		Role: d.role, Protocol: d.protocol, Reason: d.reason, Message: d.message,
-	}
-	if d.hasPeers {
-		a.Peers = anyPeer
+		Role: d.role, Protocol: d.protocol, Reason: d.reason, Message: d.message, Peers: strings.Fields(d.peers),
 	}
 	return a, nil
 }

@@ -72,7 +72,7 @@ func (c *Controller) updateNode(key types.NamespacedName) {
 // updateSpeakers evaluates the Speakers.
 func (c *Controller) updateSpeakers() {
 	all := c.speakers.evaluate()
-	c.speakers.setStates(all.States)
+	c.speakers.setStates(all)
 	c.state.updateSpeakers(all)
 	c.reviewSoon()
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,9 +39,10 @@ type speakers struct {
 
 	unsettledDelay time.Duration // unsettledDelay, shorter in tests
 
-	queue  *queue
-	states map[string]reports.State // of the speakers by node; nil until setStates
-	due    fifo                     // Services to check
+	queue    *queue
+	states   map[string]reports.State // of the speakers by node; nil until setStates
+	sessions reports.Sessions
+	due      fifo // Services to check
 	// Services to write. Those whose status changes or is new come before those where only the message changes.
 	urgent, other fifo
 }
@@ -161,9 +163,10 @@ func (s *speakers) recheckNode(name string) {
 	}
 	for _, slice := range s.slices.ofNode(name) {
 		for _, key := range slice.services() {
-			s.recheck(key)
+			s.due.add(key)
 		}
 	}
+	s.updateSoon()
 }
 
 // evaluate returns what the Speakers say together. It reads only caches.
@@ -174,18 +177,19 @@ func (s *speakers) evaluate() reports.Speakers {
 	})
 }
 
-// setStates sets the states of the speakers, and rechecks the Services of each one whose state has changed.
-func (s *speakers) setStates(states map[string]reports.State) {
+// setStates sets the states and sessions of the speakers, and rechecks the Services of each one where these have changed.
+func (s *speakers) setStates(all reports.Speakers) {
 	if !s.synced() {
 		return
 	}
-	before := s.states
-	s.states = states
+	before, sessions := s.states, s.sessions
+	s.states, s.sessions = all.States, all.Sessions()
 	if before == nil {
 		return // every Service is checked when a controller starts
 	}
 	for node := range before {
-		if s.states[node] != before[node] {
+		was, is := sessions[node], s.sessions[node]
+		if s.states[node] != before[node] || (was == nil) != (is == nil) || !slices.Equal(was, is) {
 			s.recheckNode(node)
 		}
 	}
@@ -212,6 +216,7 @@ func (s *speakers) reports(key types.NamespacedName) (announcements []reports.An
 		state, header := s.states[slice.NodeName], &slice.AnnouncementSlice
 		for _, e := range slice.about(key) {
 			if announcement, attempt := e.unpack(); announcement != nil {
+				announcement = s.sessions.Confirm(slice.NodeName, announcement)
 				announcements = append(announcements, reports.Announcement{Announcement: announcement, Slice: header, State: state})
 			} else {
 				attempts = append(attempts, reports.Attempt{Attempt: attempt, Node: slice.NodeName, State: state})

@@ -2,6 +2,7 @@ package reports
 
 import (
 	"fmt"
+	"strings"
 
 	"heraldlb.io/herald/api/v1beta1"
 )
@@ -32,7 +33,8 @@ func SizeOf(s *v1beta1.AnnouncementSlice) int {
 		}
 	}
 	for _, a := range s.Announcements {
-		add(details{texts: [5]string{string(a.Role), string(a.Protocol), a.Reason, a.Message}}, a.Namespace, a.Name, a.Address)
+		texts := [5]string{string(a.Role), string(a.Protocol), a.Reason, a.Message, strings.Join(a.Peers, " ")}
+		add(details{texts: texts}, a.Namespace, a.Name, a.Address)
 	}
 	for _, a := range s.Attempts {
 		add(details{[5]string{string(a.Result), string(a.Reason), a.Subnet, a.Router, a.Request}, a.Port}, a.Namespace, a.Name, a.Address)

@@ -101,7 +101,8 @@ func (s *Snapshot) reported() settled {
 }
 
 func settle(s *Snapshot) (out settled) {
-	states, deleted := s.speakers().States, s.deletedNodes()
+	speakers := s.speakers()
+	states, sessions, deleted := speakers.States, speakers.Sessions(), s.deletedNodes()
 	out.reach = reachOf(s, states)
 	total := 0
 	for i := range s.AnnouncementSlices {
@@ -114,7 +115,7 @@ func settle(s *Snapshot) (out settled) {
 			continue
 		}
 		for j := range slice.Announcements {
-			a := &slice.Announcements[j]
+			a := sessions.Confirm(slice.NodeName, &slice.Announcements[j])
 			addr, err := netip.ParseAddr(a.Address)
 			if err != nil {
 				continue
