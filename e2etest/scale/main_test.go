@@ -29,7 +29,7 @@ import (
 var (
 	sizes    = flag.String("sizes", "1000x100,10000x100", "Services x nodes of each cluster, separated by commas")
 	repeats  = flag.Int("repeats", 6, "how many pods move, and how many Services are created: 2 to 20")
-	rounds   = flag.Int("rounds", 5, "how often a node dies in an idle cluster, and while pods move")
+	rounds   = flag.Int("rounds", 9, "how often a node dies in an idle cluster, and while pods move")
 	binaries = flag.String("programs", "../../bin", "`directory` with the programs speaker and controller")
 	keep     = flag.String("keep", "", "`directory` for the programs' logs")
 	profiles = flag.Bool("perf", false, "also write a profile of each kind of event to -keep, with perf")
