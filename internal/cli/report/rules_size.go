@@ -28,6 +28,7 @@ type memoryNeed struct{ base, perService, perEntry, perBucket, perSearch int64 }
 // memoryNeeds are those of the containers by name.
 var memoryNeeds = map[string]memoryNeed{
 	"controller":      {base: 32 << 20, perService: 9 << 10, perEntry: 60},
+	"speaker":         {base: 32 << 20, perService: 26 << 10}, // with BGP and ten routers
 	steeringContainer: {base: 32 << 20, perService: 2 << 10, perBucket: 600, perSearch: 8 << 10},
 }
 

@@ -35,6 +35,7 @@ func TestDoctorWarnsBeforeAMemoryLimitIsReached(t *testing.T) {
 		{"with ARP, they do not", 10_000, 200, false, "256Mi", ""},
 		{"the limit was raised", 10_000, 200, true, "512Mi", ""},
 		{"there is no limit", 10_000, 200, true, "0", ""},
+		{"twice the Services need more on each node too", 20_000, 10, true, "512Mi", "speaker"},
 		{"a small cluster with a small limit", 10, 3, true, "48Mi", ""},
 	} {
 		s := healthy()
