@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -15,12 +16,13 @@ import (
 const (
 	podMoves       = "a pod moves"
 	newService     = "a new Service"
+	manyPodsMove   = "100 pods move in five seconds"
 	routerRestarts = "the router restarts"
 	nodeDies       = "a node dies"
 	cordon         = "a cordon"
 )
 
-var events = []string{podMoves, newService, routerRestarts, nodeDies, cordon}
+var events = []string{podMoves, newService, manyPodsMove, routerRestarts, nodeDies, cordon}
 
 // result is what was measured in one cluster.
 type result struct {
@@ -57,6 +59,7 @@ func (c *cluster) measureEvents() result {
 	repeat(podMoves, c.movePod)
 	repeat(newService, c.createService)
 	c.awaitAnnouncements() // by now, the controller would have missed a report
+	once(manyPodsMove, c.moveManyPods)
 	if c.hasBGP() {
 		once(routerRestarts, c.restartRouter)
 	}
@@ -122,6 +125,13 @@ func (c *cluster) createService(i int) {
 	c.played.set(a)
 	c.await("the Service is announced", func() error { return c.isAnnounced(a) })
 	c.await("the real node has applied the Service", func() error { return c.hasApplied(a) })
+}
+
+// moveManyPods takes long enough to include the collection of garbage. It leaves the last apps alone, which other events use.
+func (c *cluster) moveManyPods() {
+	moving, stop := context.WithTimeout(c.Context(), 100*movePause)
+	defer stop()
+	check(c.B, c.movePods(moving, c.apps[:len(c.apps)/2], c.victim(), 0))
 }
 
 // otherNode returns one played node after the other.

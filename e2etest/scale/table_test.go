@@ -42,7 +42,7 @@ func excesses(results []result, failovers []failover) (all []string) {
 }
 
 func excessiveGrowth(small, large result) (all []string) {
-	for _, event := range []string{podMoves, newService} {
+	for _, event := range []string{podMoves, newService, manyPodsMove} {
 		few, many := small.costs[event], large.costs[event]
 		add := func(whom string, is, was any) {
 			const format = "%s: %s costs %s %v, and %v among %d Services"
