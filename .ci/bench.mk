@@ -36,7 +36,7 @@ bench-steering: build ## measure what steering costs in new connections per seco
 SCALE ?=
 
 .PHONY: bench-scale
-bench-scale: build ## measure what events cost among up to 10,000 Services on 100 nodes (root; 15 minutes)
+bench-scale: build ## measure what events cost among up to 10,000 Services on 100 nodes (root; 20 minutes)
 	@mkdir -p dist
 	$(GO) test -run '^$$' -bench '^BenchmarkScale$$/$(CASES)' -benchtime 1x -timeout 2h ./e2etest/scale $(SCALE) | tee dist/bench-scale.txt
 
