@@ -104,7 +104,6 @@ func (r *nodeReport) announce(a v1beta1.Announcement, now time.Time) {
 	old := r.get(e.key()).announcement
 	delete(r.waiting, e.key())
 	if old == nil || old.Role != a.Role {
-		a.Since = microTime(now)
 		r.put(e)
 		return
 	}

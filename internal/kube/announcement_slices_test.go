@@ -112,8 +112,9 @@ func TestAnnouncementKeepsItsTimeWhileRoleIsUnchanged(t *testing.T) {
 		{"the first role again", func(*v1beta1.Announcement) {}, 13},
 	} {
 		a := owned(1)
+		a.Since = at(int64(10 + i))
 		step.edit(&a)
-		r.setAnnouncements(map[netip.Addr][]v1beta1.Announcement{addr: {a}}, at(int64(10+i)).Time)
+		r.setAnnouncements(map[netip.Addr][]v1beta1.Announcement{addr: {a}}, a.Since.Time)
 		if got, _ := r.slices[0].content(); len(got) != 1 || got[0].Since != at(step.since) {
 			t.Errorf("%s: %v, want since %d", step.name, got, step.since)
 		}

@@ -111,10 +111,14 @@ func (r *Reporter) SetStatus(node types.UID, status v1beta1.SpeakerStatus) {
 // SetAnnouncements replaces the announcements of these addresses. The first call must contain all addresses. Since is set
 // automatically. An announcement with the same role as before keeps its time, even from an earlier process.
 func (r *Reporter) SetAnnouncements(changed map[netip.Addr][]v1beta1.Announcement) {
+	now := microTime(time.Now()) // the next round can be seconds later
 	r.mu.Lock()
 	news := !r.complete || len(changed) > 0
 	for addr, announcements := range changed {
-		r.pending[addr] = announcements
+		r.pending[addr] = slices.Clone(announcements)
+		for i := range announcements {
+			r.pending[addr][i].Since = now
+		}
 	}
 	r.complete = true
 	r.mu.Unlock()

@@ -649,6 +649,28 @@ func TestConstantChangesAreReportedWithinTwoSeconds(t *testing.T) {
 	})
 }
 
+// The controller compares these times to tell whether clients can have seen an address.
+func TestSlowAPIServerDoesNotDelayTheTimeOfARole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := kubetest.New(t)
+		r := newReporter(api)
+		run(t, r)
+		api.Written(func(*http.Request) { time.Sleep(300 * time.Millisecond) })
+		r.SetStatus(nodeUID, ready(metav1.ConditionTrue))
+		all, addr := announced(1, 1), netip.MustParseAddr("10.0.0.1")
+		r.SetAnnouncements(all)
+		time.Sleep(2 * time.Second)
+
+		all[addr][0].Role = v1beta1.RoleNone
+		r.SetAnnouncements(all)
+		changed := time.Now()
+		time.Sleep(10 * time.Second)
+		if shown := since(api, addr.String()); !shown.Equal(changed) {
+			t.Errorf("the role has changed at %v, and the slice says %v", changed, shown)
+		}
+	})
+}
+
 // The controller may use this report within a second.
 func TestUnreachableNodesAreReportedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
