@@ -23,12 +23,16 @@ func (d *Driver) ProbePaths(t steering.Table, paths []steering.Path) (lost []ste
 	if priorities == nil {
 		return nil, errors.New("there are no rules to test yet")
 	}
-	r := pathRound{waiting: map[steering.Path]prober{}, sent: map[prober]map[string]steering.Path{}}
+	r := pathRound{waiting: map[steering.Path]prober{}, sent: map[prober]map[string]steering.Path{}, answered: map[prober][]string{}}
 	defer r.close()
 	for _, addr := range t.ProbeAddresses() {
+		p := prober{d.name(), addr}
+		if r.answered[p], err = netfilter.Keys(p.ipTable(), rules.ProbeAnswers); err != nil {
+			return nil, err
+		}
 		for _, path := range paths {
 			if _, exists := (*priorities)[path]; exists && path.IPv4 == addr.Is4() {
-				r.waiting[path] = prober{d.name(), addr}
+				r.waiting[path] = p
 			}
 		}
 	}
@@ -57,7 +61,9 @@ func (d *Driver) Asks(path steering.Path) bool {
 type pathRound struct {
 	waiting map[steering.Path]prober
 	sent    map[prober]map[string]steering.Path // by their keys in rules.ProbeAnswers
-	sockets []int
+	// answered are the keys that earlier rounds have left there. A probe that happens to get such a port proves nothing.
+	answered map[prober][]string
+	sockets  []int
 }
 
 func (r *pathRound) send(path steering.Path, priority uint32) error {
@@ -75,8 +81,15 @@ func (r *pathRound) send(path steering.Path, priority uint32) error {
 		r.sent[p] = map[string]steering.Path{}
 	}
 	port, err := sourcePort(socket)
-	r.sent[p][ruleset.Uint16(port).Bytes] = path
-	return err
+	if err != nil {
+		return err
+	}
+	key := ruleset.Uint16(port).Bytes
+	if slices.Contains(r.answered[p], key) {
+		return r.send(path, priority) // the socket stays open, so the next one gets another port
+	}
+	r.sent[p][key] = path
+	return nil
 }
 
 // readAnswers reports whether a probe has come back on each path.

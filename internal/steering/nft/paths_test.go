@@ -57,6 +57,22 @@ func TestHolderThatSendsNothingBackIsFoundAndSkipped(t *testing.T) {
 	})
 }
 
+// The kernel gives each probe a random port, and remembers the ports of answers for seconds.
+func TestAnswerOfAnEarlierRoundProvesNothing(t *testing.T) {
+	c := newCluster(t)
+	c.owned("n2")
+	c.steers()
+	c.in("n3", func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_local_port_range", []byte("50000 50039"), 0) })
+	for range 10 {
+		c.lostPaths("eth0")
+	}
+	c.nft("n1", "flush ruleset")
+	c.withoutPod("n1")
+	if lost := c.lostPaths("eth0"); fmt.Sprint(lost) != "[{{eth0 true} n1} {{eth0 false} n1}]" {
+		t.Errorf("n1 has no rules, and probes are lost on %v", lost)
+	}
+}
+
 // The nodes share only their second network. IPv6 has no rp_filter.
 func TestHolderThatWouldDropTheClientsPacketsSendsNoProbeBack(t *testing.T) {
 	c := newCluster(t)
