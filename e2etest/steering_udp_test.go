@@ -14,21 +14,22 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
+func exchange(t *testing.T, session net.Conn) app.Answer {
+	t.Helper()
+	session.SetDeadline(time.Now().Add(5 * time.Second))
+	answer, err := probe.Datagram(session)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer
+}
+
 // Nothing tells such a session from a single request, so its node would not be asked for it after another kind of move.
 func TestSessionWithOneExchangeSurvivesAMoveByChoice(t *testing.T) {
 	belongsTo(t, lightPart)
 	needsKubeProxy(t)
 	addrs := serviceOn(t, "young-sessions", 58, "n1")
 	waitForRules(t, addrs)
-	exchange := func(session net.Conn) app.Answer {
-		t.Helper()
-		session.SetDeadline(time.Now().Add(5 * time.Second))
-		answer, err := probe.Datagram(session)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return answer
-	}
 	first := map[net.Conn]app.Answer{}
 	for _, a := range addrs {
 		reachable(t, lab.Client, a)
@@ -37,7 +38,7 @@ func TestSessionWithOneExchangeSurvivesAMoveByChoice(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer session.Close()
-		first[session] = exchange(session)
+		first[session] = exchange(t, session)
 	}
 
 	time.Sleep(2 * time.Second) // the pods of a new Service can count as new for so long, and the address would move without a test
@@ -51,8 +52,39 @@ func TestSessionWithOneExchangeSurvivesAMoveByChoice(t *testing.T) {
 	})
 	time.Sleep(2 * steering.Settling) // until then, a former owner is asked whatever it reports
 	for session, want := range first {
-		if got := exchange(session); got != want {
+		if got := exchange(t, session); got != want {
 			t.Errorf("the answer from %s was %+v, and is now %+v", session.RemoteAddr(), want, got)
+		}
+	}
+}
+
+// The pod is on n3, so n1 passes packets on while it is cordoned. The sessions are too young to be in its report.
+func TestCordonKeepsSessionsThatHaveJustBegun(t *testing.T) {
+	belongsTo(t, lightPart)
+	needsKubeProxy(t)
+	apply(t, append([]byte(bgpObjects), bgpPeer(lab.RouterPort, "")...))
+	apply(t, app.Deployment{Name: "on-n3", Replicas: 1, NodeSelector: map[string]string{"kubernetes.io/hostname": "n3"}}.Manifest())
+	routed := map[string]string{"heraldlb.io/address-pool": "routed"}
+	address := addresses(service(t, app.Service{Name: "on-n3", Selects: "on-n3", Annotations: routed}))[0]
+	waitUntilAllNodesServe(t, address)
+	time.Sleep(3 * steering.Settling) // all nodes are asked for the flows of a new Service, and its routes change without a test
+
+	first := map[net.Conn]app.Answer{}
+	for range 40 { // so that each node gets some
+		session, err := cluster.Dialer(lab.Remote)(t.Context(), "udp", hostPort(address, app.EchoPort))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer session.Close()
+		first[session] = exchange(t, session)
+	}
+	defer patchNode(t, "n1", `{"spec":{"unschedulable":null}}`)
+	patchNode(t, "n1", `{"spec":{"unschedulable":true}}`)
+	for began := time.Now(); time.Since(began) < 3*steering.Settling; time.Sleep(10 * time.Millisecond) {
+		for session, want := range first {
+			if got := exchange(t, session); got != want {
+				t.Fatalf("%v after the cordon, the answer %+v has changed to %+v", time.Since(began), want, got)
+			}
 		}
 	}
 }

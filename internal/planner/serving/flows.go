@@ -15,17 +15,13 @@ type flowHolders struct {
 	joined time.Time // when this node became a receiver; zero while it gets no new flows
 }
 
-// update sets the receivers. The reports of other nodes have caught up with a change after steering.Settling.
+// update sets the receivers.
 func (h *flowHolders) update(self string, receivers []string, peers map[string]peer, now time.Time, soon func(time.Time)) {
 	h.receiving.update(receivers, peers, now, soon)
 	if !slices.Contains(receivers, self) {
 		h.joined = time.Time{}
 	} else if h.joined.IsZero() {
 		h.joined = now
-	}
-	soon(h.joined.Add(steering.Settling))
-	for _, left := range h.former {
-		soon(left.Add(steering.Settling))
 	}
 }
 
@@ -43,19 +39,41 @@ func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (ou
 // flowsAmong returns how to search for the UDP flows to an address, given the search for its TCP connections. The first packet of
 // each new flow visits all these nodes, and is lost while one of them is dead. So they are only those that report lasting flows, may be
 // about to, or have never reported to this speaker.
-func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.Search) (out steering.Search) {
+func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.Search, soon func(time.Time)) (out steering.Search) {
 	for _, node := range connections.Ask {
-		p := f.peers[node]
-		reportedSince := func(change time.Time) bool { return steering.Settled(p.reported.Sub(change)) }
-		left, hasLeft := h.former[node]
-		gaveUp := hasLeft && !reportedSince(left)
+		p, complete := f.peers[node], f.reportIsCompleteAt(addr, h, node)
+		soon(complete)
 		// A node that gets no new flows asks at no cost. When it gets a share, its rules are then ready before the first packet.
-		shares := slices.Contains(h.receivers, node) && (h.joined.IsZero() || !reportedSince(h.joined))
-		if p.rules == network.FlowRules && (p.mayHaveFlows(addr) || gaveUp || shares) {
+		isFree := h.joined.IsZero() && slices.Contains(h.receivers, node)
+		if p.rules == network.FlowRules && (p.mayHaveFlows(addr) || p.reported.Before(complete) || isFree) {
 			out.Ask = append(out.Ask, node)
 		}
 	}
 	return out
+}
+
+// reportIsCompleteAt returns from when a peer's report has all of its flows whose packets may have begun to reach this node. A node
+// reports its flows within steering.Settling if its table changes, and otherwise within reportTime.
+func (f search) reportIsCompleteAt(addr netip.Addr, h flowHolders, node string) (at time.Time) {
+	notBefore := func(t time.Time) {
+		if t.After(at) {
+			at = t
+		}
+	}
+	if left, hasLeft := h.former[node]; hasLeft {
+		notBefore(left.Add(steering.Settling))
+	}
+	if !slices.Contains(h.receivers, node) {
+		return at
+	}
+	notBefore(h.joined.Add(steering.Settling))
+	if c := f.cordons[node]; c.active {
+		notBefore(c.avoidedFrom().Add(steering.Settling))
+	}
+	if own := f.cordons[f.cluster.Self]; !own.active && !f.cluster.AllNodes(addr) { // this node has passed flows on until then
+		notBefore(own.changed.Add(reportTime))
+	}
+	return at
 }
 
 // SeesEarlierRules returns this node's value of network.Health.SeesEarlierRules, as of the last Update.

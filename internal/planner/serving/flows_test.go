@@ -162,3 +162,45 @@ func TestUDPGoesToNodesWithPodsOnlyAfterTheLastUpgrade(t *testing.T) {
 		}
 	}
 }
+
+// The youngest flows of a node are in no report, so the others must ask it before it passes their packets on.
+func TestCordonMovesUDPOnlyWhileItsFlowsAreSearched(t *testing.T) {
+	for _, distribution := range []string{"EntryNode", "AllNodes"} {
+		for _, self := range []string{"n1", "n3"} {
+			p, now := largeCluster(self, 3, nil), epoch
+			p.SetConfig(plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}",
+				"BGPAdvertisement all {distribution: "+distribution+"}", "BGPPeer router {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512}"))
+			p.SetService(shop, withUDP(443, "a@n1 b@n2 c@n3"))
+			p.State.Update(now.Add(-time.Minute))
+			p.Update(now)
+			for _, step := range []struct {
+				after               time.Duration
+				cordoned            bool // n3
+				avoided             bool
+				askedByN1, n3AsksN1 bool
+			}{
+				{after: time.Minute},
+				{cordoned: true, askedByN1: true},
+				{after: steering.Settling, cordoned: true, avoided: true, askedByN1: true, n3AsksN1: distribution == "AllNodes"},
+				{after: steering.Settling, cordoned: true, avoided: true, n3AsksN1: distribution == "AllNodes"},
+				{after: time.Minute, n3AsksN1: true},
+				{after: reportTime},
+			} {
+				n3 := readyNode("n3")
+				n3.Spec.Unschedulable, now = step.cordoned, now.Add(step.after)
+				p.SetNodes(nodeFacts(readyNode("n1"), readyNode("n2"), n3))
+				table, _ := p.Update(now)
+				other, want := "n3", step.askedByN1
+				if self == "n3" {
+					other, want = "n1", step.n3AsksN1
+					if avoided := table.Sets[table.Addresses[vipAddr]].UDP != nil; avoided != step.avoided {
+						t.Errorf("%s, %+v: n3 has the sets %v", distribution, step, table.Sets)
+					}
+				}
+				if slices.Contains(askedForFlows(table), other) != want {
+					t.Errorf("%s, %+v: %s asks %v", distribution, step, self, askedForFlows(table))
+				}
+			}
+		}
+	}
+}

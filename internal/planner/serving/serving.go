@@ -27,6 +27,7 @@ type Planner struct {
 	kernels   map[string]kernel       // of the members, by node
 	settled   map[string]bool         // whether each of them may serve new connections
 	exits     []string                // see SetExits
+	cordons   map[string]cordon       // of all nodes
 	peers     map[string]peer         // the other nodes that may be alive
 	lastLinks []steering.Link         // of the last Table
 	holders   map[netip.Addr]*holders // of each address
@@ -75,6 +76,7 @@ func (s *Planner) readNodes(now time.Time) {
 		s.started = now
 	}
 	s.settled = s.updateKernels(now, nodes.soon)
+	s.updateCordons(now, nodes.soon)
 	s.updatePeers(now, nodes.soon)
 	s.earlier.update(s.peers, now, nodes.soon)
 	if !s.cluster.Steady {
@@ -118,7 +120,7 @@ func (s *Planner) entry(addr netip.Addr, now time.Time) *steering.Entry {
 	_, e.Served = slices.BinarySearch(h.receivers, s.cluster.Self)
 	if e.UDP = pods.Protocols.UDP; e.UDP {
 		h.flows.update(s.cluster.Self, s.search.flowReceivers(addr, h, set), s.peers, now, own.soon)
-		e.FlowSearch = s.search.flowsAmong(addr, h.flows, e.Search)
+		e.FlowSearch = s.search.flowsAmong(addr, h.flows, e.Search, own.soon)
 	}
 	return e
 }

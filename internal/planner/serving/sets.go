@@ -30,7 +30,7 @@ func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out servers
 			c, _ := s.cluster.Router(addr, node)
 			return settled[node] && c.Unfit() == election.Fit
 		}
-		if !s.cluster.Nodes[self].Cordoned || !s.cluster.HasPeer(self) || !may(self) {
+		if !s.isAvoided(self) || !s.cluster.HasPeer(self) || !may(self) {
 			return out
 		}
 	}
@@ -42,7 +42,7 @@ func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out servers
 		out.all = append(out.all, node)
 	}
 	others, _ := prefer(out.all, func(node string) bool { return node != s.cluster.Self })
-	others, _ = prefer(others, func(node string) bool { return !s.cluster.Nodes[node].Cordoned })
+	others, _ = prefer(others, func(node string) bool { return !s.isAvoided(node) })
 	out.instead = weighted(others, func(string) int { return 1 })
 	return out
 }
@@ -112,7 +112,7 @@ func (s *Planner) safest(addr netip.Addr, pods cluster.Pods, all []steering.Node
 	if havePods && pods.SameNode { // each node serves only its own pods, so a cordon adds no risk
 		return weighted(nodes, func(node string) int { return endpoints[node] })
 	}
-	nodes, _ = prefer(nodes, func(node string) bool { return !s.cluster.Nodes[node].Cordoned })
+	nodes, _ = prefer(nodes, func(node string) bool { return !s.isAvoided(node) })
 	if len(nodes) == len(all) {
 		return all
 	}
