@@ -67,7 +67,6 @@ func TestCordonKeepsSessionsThatHaveJustBegun(t *testing.T) {
 	routed := map[string]string{"heraldlb.io/address-pool": "routed"}
 	address := addresses(service(t, app.Service{Name: "on-n3", Selects: "on-n3", Annotations: routed}))[0]
 	waitUntilAllNodesServe(t, address)
-	time.Sleep(3 * steering.Settling) // all nodes are asked for the flows of a new Service, and its routes change without a test
 
 	first := map[net.Conn]app.Answer{}
 	for range 40 { // so that each node gets some

@@ -12,15 +12,19 @@ import (
 // flowHolders is like holders for UDP, which fewer nodes may serve.
 type flowHolders struct {
 	receiving
-	joined time.Time // when this node became a receiver; zero while it gets no new flows
+	receives bool      // this node is a receiver
+	joined   time.Time // when it became one; zero if it was among the first
 }
 
-// update sets the receivers.
-func (h *flowHolders) update(self string, receivers []string, peers map[string]peer, now time.Time, soon func(time.Time)) {
-	h.receiving.update(receivers, peers, now, soon)
-	if !slices.Contains(receivers, self) {
-		h.joined = time.Time{}
-	} else if h.joined.IsZero() {
+// updateFlows sets the nodes that get new UDP flows to an address.
+//
+// The first ones do not ask each other. They have no flows yet, and one that still lacks the rules for a new address would take a
+// question for a new flow.
+func (s *Planner) updateFlows(h *flowHolders, receivers []string, now time.Time, soon func(time.Time)) {
+	areFirst := len(h.receivers) == 0 && !s.justStarted(now)
+	h.update(receivers, s.peers, now, soon)
+	received := h.receives
+	if h.receives = slices.Contains(receivers, s.cluster.Self); h.receives && !received && !areFirst {
 		h.joined = now
 	}
 }
@@ -44,7 +48,7 @@ func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.
 		p, complete := f.peers[node], f.reportIsCompleteAt(addr, h, node)
 		soon(complete)
 		// A node that gets no new flows asks at no cost. When it gets a share, its rules are then ready before the first packet.
-		isFree := h.joined.IsZero() && slices.Contains(h.receivers, node)
+		isFree := !h.receives && slices.Contains(h.receivers, node)
 		if p.rules == network.FlowRules && (p.mayHaveFlows(addr) || p.reported.Before(complete) || isFree) {
 			out.Ask = append(out.Ask, node)
 		}

@@ -122,6 +122,18 @@ func TestNodeThatIsLostWithAShareOfUDPIsAskedWhileItMayServe(t *testing.T) {
 	}
 }
 
+// n2 may still lack the rules for the address.
+func TestNobodyIsAskedForTheFlowsOfANewService(t *testing.T) {
+	p := steeringNodes(t, "BGPAdvertisement all {}", "")
+	p.Update(epoch)
+	for _, pods := range []string{"", "a@n2"} {
+		p.SetService(shop, withUDP(443, pods))
+		if table, _ := p.Update(epoch.Add(time.Minute)); len(askedForFlows(table)) > 0 {
+			t.Errorf("with the pods %q, n1 asks %v", pods, askedForFlows(table))
+		}
+	}
+}
+
 func TestDNSIsNeverSearchedFor(t *testing.T) {
 	p := steeringNodes(t, "L2Advertisement all {}", "")
 	p.Owner = func(netip.Addr) string { return "n3" }

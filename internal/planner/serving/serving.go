@@ -119,7 +119,7 @@ func (s *Planner) entry(addr netip.Addr, now time.Time) *steering.Entry {
 	e := &steering.Entry{Set: s.ForRules(set, pods), Search: s.search.among(addr, h, class), Routed: s.cluster.Routed(addr)}
 	_, e.Served = slices.BinarySearch(h.receivers, s.cluster.Self)
 	if e.UDP = pods.Protocols.UDP; e.UDP {
-		h.flows.update(s.cluster.Self, s.search.flowReceivers(addr, h, set), s.peers, now, own.soon)
+		s.updateFlows(&h.flows, s.search.flowReceivers(addr, h, set), now, own.soon)
 		e.FlowSearch = s.search.flowsAmong(addr, h.flows, e.Search, own.soon)
 	}
 	return e
