@@ -195,7 +195,13 @@ func TestNodeThatHasRebootedWithoutASpeakerIsNotAsked(t *testing.T) {
 	l.must(err)
 	defer held.Stop()
 	l.move("n2")
-	l.kubectl("--namespace", install.Namespace, "delete", speakerOn("n2"), speakerOn("n3"))
+	// A speaker reads the last reports only if no other one runs, so both must have ended before the first one starts.
+	for _, node := range []string{"n2", "n3"} {
+		l.must(l.Lab.Freeze(ctx, node+"/kubelet"))
+		l.must(l.Lab.Kill(ctx, node+"/speaker"))
+	}
+	l.kubectl("--namespace", install.Namespace, "delete", "--wait=false", speakerOn("n2"), speakerOn("n3"))
+	l.must(errors.Join(l.Lab.Thaw(ctx, "n2/kubelet"), l.Lab.Thaw(ctx, "n3/kubelet")))
 	l.waitForSteering("n2", "n3")
 	heraldctlOn(t, l.Lab).expect(t, 0, "speakers -o wide", "PeerNotAnswering")
 	waitForData(t, []*probe.Holder{held})
