@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -209,5 +210,23 @@ func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 			}
 			return nil
 		})
+	}
+	manyPortsHideNoReservedOne(t, "on-nodes")
+}
+
+// The API server gives up on a policy that costs too much, and lets the edit pass.
+func manyPortsHideNoReservedOne(t *testing.T, service string) {
+	svc, err := kube.CoreV1().Services("default").Get(t.Context(), service, metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	svc.ResourceVersion, svc.Spec.AllocateLoadBalancerNodePorts = "", new(false)
+	for port := range int32(10_000) {
+		svc.Spec.Ports = append(svc.Spec.Ports, corev1.ServicePort{Name: fmt.Sprint("p", port), Port: 20_000 + port})
+	}
+	svc.Spec.Ports = append(svc.Spec.Ports, corev1.ServicePort{Name: "ssh", Port: 22})
+	_, err = kube.CoreV1().Services("default").Update(t.Context(), svc, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
+	if !strings.Contains(fmt.Sprint(err), "needs port 22") {
+		t.Errorf("an edit adds 10,000 ports and that of SSH, and the API server answers: %v", err)
 	}
 }
