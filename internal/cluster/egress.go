@@ -10,10 +10,9 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 )
 
-// EgressIndex has the Services whose pods are to use their addresses for connections out of the cluster. With it, nobody has to
-// read the other Services for egress.
+// EgressIndex lists the Services with egress, so that planning it does not read all Services.
 type EgressIndex struct {
-	// Policies has these Services.
+	// Policies has the policy of each of these Services.
 	Policies map[types.NamespacedName]v1beta1.EgressPolicy
 	// Pods has their pods on this node, each with the Services that list it. The Service that has done so the longest is first.
 	Pods map[netip.Addr][]types.NamespacedName

@@ -172,8 +172,8 @@ func podsIn(slices []Endpoints) map[netip.Addr]string {
 	return out
 }
 
-// serversIn returns the sockets at which a pod on the speaker's own node receives packets for UDP ports of a Service, by name, with these ports.
-// Only one pod of each family can send from them, so it takes the first that serves. With all pods, the result could have millions of entries.
+// serversIn maps the UDP sockets of a pod on the speaker's own node to the ports of its Service, which are given by name. It takes
+// the first pod of each family that serves, because only one can send from these ports. All pods could have millions of sockets.
 func serversIn(all []Endpoints, ports map[string]uint16) map[netip.AddrPort]uint16 {
 	var out map[netip.AddrPort]uint16
 	found := map[discoveryv1.AddressType]bool{}

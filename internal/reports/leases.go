@@ -61,8 +61,8 @@ func (all Leases) About(mac, address string) (best Lease, exists bool) {
 	return best, exists
 }
 
-// OtherRenewer returns another node than that of a report which renews the same address as its owner, and has got no other one. It
-// is empty if there is none.
+// OtherRenewer returns a node that contradicts a report: it renews the same address as its owner, and the server has granted it no
+// other one. Without such a node, the result is empty.
 func (all Leases) OtherRenewer(r Lease) (node string) {
 	for _, o := range all[r.MAC] {
 		renews := o.isRenewal() && o.Requested == r.Requested && !o.Assists && o.State != v1beta1.LeaseReleased

@@ -51,5 +51,6 @@ func totalLength(texts []string) (n int) {
 
 // ShareExceeded says what is wrong with a node whose slices exceed NodeShare.
 func ShareExceeded(node string) string {
-	return fmt.Sprintf("the AnnouncementSlices of node %s exceed its share of %d MiB in the controller, which ignores the rest", node, NodeShare>>20)
+	const format = "the AnnouncementSlices of node %s exceed its share of %d MiB in the controller, which ignores the rest"
+	return fmt.Sprintf(format, node, NodeShare>>20)
 }

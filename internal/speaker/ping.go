@@ -2,6 +2,7 @@ package speaker
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -64,33 +65,25 @@ func (p *pingPart) update(c *changes) time.Time {
 	return time.Time{}
 }
 
-// leadToPods returns the addresses with which clients reach a pod through this node: those that it announces, because it does so only for Services with
-// endpoints. If its service path is down, there are none.
+// leadToPods returns the addresses with which clients reach a pod through this node: those that it announces, because it does so
+// only for Services with endpoints. If its service path is down, there are none.
 func (s *shared) leadToPods() map[netip.Addr]struct{} {
-	if s.state.Members[s.node].Health.ServicePathDown {
-		return map[netip.Addr]struct{}{}
-	}
-	return s.arriving()
-}
-
-// arrives reports whether an address is one of arriving. hasPeer says whether this node has a BGP peer.
-func (s *shared) arrives(addr netip.Addr, hasPeer bool) bool {
-	scope, byLayer2 := s.owner.Announced()[addr]
-	return byLayer2 && !scope.IsStandIn() || hasPeer && s.routes.Announces(addr)
-}
-
-// arriving returns the addresses whose traffic this node attracts.
-func (s *shared) arriving() map[netip.Addr]struct{} {
 	out := map[netip.Addr]struct{}{}
-	for addr, scope := range s.owner.Announced() {
-		if !scope.IsStandIn() { // else clients use the MAC of the owner, which gets their pings
-			out[addr] = struct{}{}
-		}
+	if s.state.Members[s.node].Health.ServicePathDown {
+		return out
 	}
-	if s.state.HasPeer(s.node) {
-		for addr := range s.routes.Announced() {
+	hasPeer := s.state.HasPeer(s.node)
+	for _, addr := range slices.AppendSeq(slices.Collect(s.routes.Announced()), maps.Keys(s.owner.Announced())) {
+		if s.arrives(addr, hasPeer) {
 			out[addr] = struct{}{}
 		}
 	}
 	return out
+}
+
+// arrives reports whether this node attracts the traffic of an address. A stand-in does not: clients use the MAC of the owner.
+// hasPeer says whether this node has a BGP peer.
+func (s *shared) arrives(addr netip.Addr, hasPeer bool) bool {
+	scope, byLayer2 := s.owner.Announced()[addr]
+	return byLayer2 && !scope.IsStandIn() || hasPeer && s.routes.Announces(addr)
 }

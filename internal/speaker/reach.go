@@ -187,8 +187,8 @@ const (
 	askShare = 200 * time.Millisecond
 )
 
-// newcomers returns attempts at an address of each node that has just started, and that other nodes are to reach before it takes part. It is tried there although
-// another node announces it. Such attempts have no Service in the API.
+// newcomers returns an attempt for each node that has just started, and that other nodes are to reach before it takes part. The
+// address is tried there although another node announces it. Such attempts have no Service in the API.
 func (r *reachPart) newcomers() (wish []attempt) {
 	r.served = nil
 	for _, name := range slices.Sorted(maps.Keys(r.paths)) {

@@ -35,7 +35,8 @@ func TestFindingsAboutSizeEndWhenUsersFollowTheAdvice(t *testing.T) {
 			},
 			advice: `kubectl delete announcementslices --field-selector nodeName=(\S+)`,
 			follow: func(s *Snapshot, node string) {
-				s.AnnouncementSlices = slices.DeleteFunc(s.AnnouncementSlices, func(a v1beta1.AnnouncementSlice) bool { return a.NodeName == node })
+				isOfNode := func(a v1beta1.AnnouncementSlice) bool { return a.NodeName == node }
+				s.AnnouncementSlices = slices.DeleteFunc(s.AnnouncementSlices, isOfNode)
 			},
 		},
 	}

@@ -136,7 +136,8 @@ func (p *egressPlan) keepPorts(a applicant, pod netip.Addr) {
 	}
 }
 
-// applicants returns the Services whose pods on this node are to use their addresses. Those that ask for it come first, then those whose pool does.
+// applicants returns the Services whose pods on this node are to use their addresses. Those that ask for it come first,
+// then those whose pool does.
 func (s *Planner) applicants() (out []applicant) {
 	seen := map[types.NamespacedName]bool{}
 	for _, keys := range s.cluster.WithEgress.Pods {

@@ -48,7 +48,8 @@ func (e *egressAddresses) update(c *cluster.State) {
 			}
 			ports = steering.AmongSourcePorts(ports)
 			if used[key.Namespace]+len(ports) > portsPerNamespace {
-				const format = "the addresses with egress in namespace %s have more than %d ports in total: remove ports, or disable egress for a Service"
+				const format = "the addresses with egress in namespace %s have more than %d ports in total: " +
+					"remove ports, or disable egress for a Service"
 				e.refused[h.Addr] = fmt.Sprintf(format, key.Namespace, portsPerNamespace)
 				continue
 			}

@@ -181,7 +181,8 @@ func TestCordonMovesUDPOnlyWhileItsFlowsAreSearched(t *testing.T) {
 		for _, self := range []string{"n1", "n3"} {
 			p, now := largeCluster(self, 3, nil), epoch
 			p.SetConfig(plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [192.0.2.0/24]}",
-				"BGPAdvertisement all {distribution: "+distribution+"}", "BGPPeer router {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512}"))
+				"BGPAdvertisement all {distribution: "+distribution+"}",
+				"BGPPeer router {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512}"))
 			p.SetService(shop, withUDP(443, "a@n1 b@n2 c@n3"))
 			p.State.Update(now.Add(-time.Minute))
 			p.Update(now)

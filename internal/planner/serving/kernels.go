@@ -9,8 +9,8 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// restartTime is how long a member continues to serve its share of new connections after it stopped reporting that it steers. Mostly its speaker is
-// being restarted. Moving its share for a moment would move SCTP associations, and clients with session affinity.
+// restartTime is how long a member continues to serve its share of new connections after it stopped reporting that it steers.
+// Mostly its speaker is being restarted. Moving its share for a moment would move SCTP associations, and clients with session affinity.
 const restartTime = steering.Lasting / 2
 
 // kernel is the kernel of a member.

@@ -77,8 +77,8 @@ func (s *Planner) SourcePorts() network.SourcePorts {
 	return network.SourcePorts{Among: s.ports.among, Kept: s.ports.kept, ByAddress: true}
 }
 
-// besideEarlier reports whether a node has an earlier build. That passes on no answer to a range with a port of any Service with egress. All nodes
-// then divide the ports as it does. A speaker that is away says nothing about its ports, while the rules of its node go on.
+// besideEarlier reports whether a node has an earlier build. That passes on no answer to a range with a port of any Service with
+// egress. All nodes then divide the ports as it does. A speaker that is away says nothing about its ports, while its rules go on.
 func (s *Planner) besideEarlier() bool {
 	for name, m := range s.cluster.Members {
 		isEarlier := m.Health.Ports.Among != 0 && !m.Health.Ports.ByAddress
@@ -100,7 +100,8 @@ func (p *sourcePorts) lack(e steering.Egress, addr netip.Addr) string {
 	case e.Open.Len() == 0:
 		return "pods of other nodes still have connections from all source ports of this node"
 	case e.OpenAt(addr).Len() == 0:
-		const format = "the %d ports of Services at %s leave this node no source ports: use fewer or adjacent ports, or move them to another address"
+		const format = "the %d ports of Services at %s leave this node no source ports: " +
+			"use fewer or adjacent ports, or move them to another address"
 		return fmt.Sprintf(format, len(e.Ports[addr]), addr)
 	}
 	return ""
