@@ -140,7 +140,7 @@ func TestPoolInUseIsNotDeleted(t *testing.T) {
 
 func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 	needsContainers(t, "admission policies")
-	apply(t, poolManifest("on-nodes", `nodes: {ports: [22, 80, 443, 2000-9999]}`))
+	apply(t, poolManifest("on-nodes", `nodes: {ports: [22, 80, 443, 2000-9999, 20000-29999]}`))
 	apply(t, poolManifest("mail-on-nodes", `nodes: {ports: ["25", "80"]}`))
 	apply(t, dualStackPool("beside-nodes", 239))
 	for _, svc := range []struct {
