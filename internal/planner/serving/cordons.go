@@ -6,37 +6,39 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// cordon is what this node knows of the cordon of a node.
+// cordons is what this node knows of the cordons of all nodes.
 //
-// Sets avoid a cordoned node, so the packets of its UDP flows reach other nodes. Its youngest flows are in no report yet. Therefore
-// all nodes first begin to ask it, and change their sets after steering.Settling.
+// When a cordon begins or ends, packets of UDP flows reach other nodes: sets change, and routers redistribute. The youngest flows are
+// in no report yet. So nodes ask each other from the first moment, and sets avoid a cordoned node only after steering.Settling.
+type cordons struct {
+	byNode  map[string]cordon
+	changed time.Time // when one last began or ended; zero if none has since this speaker started
+}
+
 type cordon struct {
-	active  bool
-	changed time.Time // when it began or ended; zero if that was before this speaker knew the node
-	isNew   bool      // it is active, and sets do not avoid the node yet
+	active bool
+	since  time.Time // zero if it has been so since this speaker has known the node
+	isNew  bool      // it is active, and sets do not avoid the node yet
 }
 
 // updateCordons reads the cordons of all nodes.
 func (s *Planner) updateCordons(now time.Time, soon func(time.Time)) {
-	before := s.cordons
-	s.cordons = make(map[string]cordon, len(s.cluster.Nodes))
+	before := s.cordons.byNode
+	s.cordons.byNode = make(map[string]cordon, len(s.cluster.Nodes))
 	for name, n := range s.cluster.Nodes {
 		c, known := before[name]
 		if known && c.active != n.Cordoned {
-			c.changed = now
+			c.since, s.cordons.changed = now, now
 		}
 		c.active = n.Cordoned
-		if c.isNew = c.active && now.Before(c.avoidedFrom()); c.isNew {
-			soon(c.avoidedFrom())
+		if c.isNew = c.active && !steering.Settled(now.Sub(c.since)); c.isNew {
+			soon(c.since.Add(steering.Settling))
 		}
-		s.cordons[name] = c
+		s.cordons.byNode[name] = c
 	}
 }
 
-// avoidedFrom returns when sets begin to avoid a cordoned node.
-func (c cordon) avoidedFrom() time.Time { return c.changed.Add(steering.Settling) }
-
 // isAvoided reports whether sets avoid a node because of its cordon.
 func (s *Planner) isAvoided(node string) bool {
-	return s.cluster.Nodes[node].Cordoned && !s.cordons[node].isNew
+	return s.cluster.Nodes[node].Cordoned && !s.cordons.byNode[node].isNew
 }

@@ -45,7 +45,7 @@ func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (ou
 // about to, or have never reported to this speaker.
 func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.Search, soon func(time.Time)) (out steering.Search) {
 	for _, node := range connections.Ask {
-		p, complete := f.peers[node], f.reportIsCompleteAt(addr, h, node)
+		p, complete := f.peers[node], f.reportIsCompleteAt(h, node)
 		soon(complete)
 		// A node that gets no new flows asks at no cost. When it gets a share, its rules are then ready before the first packet.
 		isFree := !h.receives && slices.Contains(h.receivers, node)
@@ -56,28 +56,13 @@ func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.
 	return out
 }
 
-// reportIsCompleteAt returns from when a peer's report has all of its flows whose packets may have begun to reach this node. A node
-// reports its flows within steering.Settling if its table changes, and otherwise within reportTime.
-func (f search) reportIsCompleteAt(addr netip.Addr, h flowHolders, node string) (at time.Time) {
-	notBefore := func(t time.Time) {
-		if t.After(at) {
-			at = t
-		}
+// reportIsCompleteAt returns from when a peer's report has all of its flows whose packets may have begun to reach this node.
+func (f search) reportIsCompleteAt(h flowHolders, node string) time.Time {
+	changes := []time.Time{h.former[node]}
+	if slices.Contains(h.receivers, node) {
+		changes = append(changes, h.joined, f.cordons.changed.Add(steering.Settling))
 	}
-	if left, hasLeft := h.former[node]; hasLeft {
-		notBefore(left.Add(steering.Settling))
-	}
-	if !slices.Contains(h.receivers, node) {
-		return at
-	}
-	notBefore(h.joined.Add(steering.Settling))
-	if c := f.cordons[node]; c.active {
-		notBefore(c.avoidedFrom().Add(steering.Settling))
-	}
-	if own := f.cordons[f.cluster.Self]; !own.active && !f.cluster.AllNodes(addr) { // this node has passed flows on until then
-		notBefore(own.changed.Add(reportTime))
-	}
-	return at
+	return slices.MaxFunc(changes, time.Time.Compare).Add(steering.Settling)
 }
 
 // SeesEarlierRules returns this node's value of network.Health.SeesEarlierRules, as of the last Update.

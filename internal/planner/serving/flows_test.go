@@ -175,7 +175,7 @@ func TestUDPGoesToNodesWithPodsOnlyAfterTheLastUpgrade(t *testing.T) {
 	}
 }
 
-// The youngest flows of a node are in no report, so the others must ask it before it passes their packets on.
+// The youngest flows of a node are in no report, so the others must ask it before their packets take another way.
 func TestCordonMovesUDPOnlyWhileItsFlowsAreSearched(t *testing.T) {
 	for _, distribution := range []string{"EntryNode", "AllNodes"} {
 		for _, self := range []string{"n1", "n3"} {
@@ -193,11 +193,11 @@ func TestCordonMovesUDPOnlyWhileItsFlowsAreSearched(t *testing.T) {
 				askedByN1, n3AsksN1 bool
 			}{
 				{after: time.Minute},
-				{cordoned: true, askedByN1: true},
-				{after: steering.Settling, cordoned: true, avoided: true, askedByN1: true, n3AsksN1: distribution == "AllNodes"},
+				{cordoned: true, askedByN1: true, n3AsksN1: true},
+				{after: steering.Settling, cordoned: true, avoided: true, askedByN1: true, n3AsksN1: true},
 				{after: steering.Settling, cordoned: true, avoided: true, n3AsksN1: distribution == "AllNodes"},
-				{after: time.Minute, n3AsksN1: true},
-				{after: reportTime},
+				{after: time.Minute, askedByN1: true, n3AsksN1: true},
+				{after: 2 * steering.Settling},
 			} {
 				n3 := readyNode("n3")
 				n3.Spec.Unschedulable, now = step.cordoned, now.Add(step.after)

@@ -27,10 +27,10 @@ type Planner struct {
 	kernels   map[string]kernel       // of the members, by node
 	settled   map[string]bool         // whether each of them may serve new connections
 	exits     []string                // see SetExits
-	cordons   map[string]cordon       // of all nodes
 	peers     map[string]peer         // the other nodes that may be alive
 	lastLinks []steering.Link         // of the last Table
 	holders   map[netip.Addr]*holders // of each address
+	cordons   cordons
 	earlier   earlierRules
 	ports     sourcePorts
 
