@@ -2,6 +2,7 @@ package e2etest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -140,7 +141,7 @@ func TestPoolInUseIsNotDeleted(t *testing.T) {
 
 func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 	needsContainers(t, "admission policies")
-	apply(t, poolManifest("on-nodes", `nodes: {ports: [22, 80, 443, 2000-9999, 20000-29999]}`))
+	apply(t, poolManifest("on-nodes", `nodes: {ports: [22, 80, 443, 2000-9999]}`))
 	apply(t, poolManifest("mail-on-nodes", `nodes: {ports: ["25", "80"]}`))
 	apply(t, dualStackPool("beside-nodes", 239))
 	for _, svc := range []struct {
@@ -211,21 +212,31 @@ func TestEditsThatWouldCostAddressesOfNodesAreRefused(t *testing.T) {
 			return nil
 		})
 	}
-	manyPortsHideNoReservedOne(t, "on-nodes")
 }
 
-// The API server gives up on a policy that costs too much, and lets the edit pass.
-func manyPortsHideNoReservedOne(t *testing.T, service string) {
-	svc, err := kube.CoreV1().Services("default").Get(t.Context(), service, metav1.GetOptions{})
-	if err != nil {
-		t.Fatal(err)
+// The API server gives up on a policy that costs too much, and lets the edit pass. This edit keeps it busy for many seconds.
+func TestManyPortsHideNoReservedOne(t *testing.T) {
+	belongsTo(t, longPart)
+	if *light {
+		t.Skip("a light lab lacks admission policies")
 	}
-	svc.ResourceVersion, svc.Spec.AllocateLoadBalancerNodePorts = "", new(false)
+	apply(t, poolManifest("on-nodes", `nodes: {ports: ["22", "80", 20000-29999]}`))
+	apply(t, []byte(`{apiVersion: v1, kind: Service, metadata: {name: on-nodes, annotations: {heraldlb.io/address-pool: on-nodes}},
+ spec: {type: LoadBalancer, selector: {app: testapp}, ports: [{name: http, port: 80}], allocateLoadBalancerNodePorts: false}}`))
+	var svc *corev1.Service
+	within(t, time.Minute, func(ctx context.Context) (err error) {
+		svc, err = kube.CoreV1().Services("default").Get(ctx, "on-nodes", metav1.GetOptions{})
+		if err == nil && len(addresses(svc)) == 0 {
+			err = errors.New("the Service has no addresses")
+		}
+		return err
+	})
+	svc.ResourceVersion = ""
 	for port := range int32(10_000) {
 		svc.Spec.Ports = append(svc.Spec.Ports, corev1.ServicePort{Name: fmt.Sprint("p", port), Port: 20_000 + port})
 	}
 	svc.Spec.Ports = append(svc.Spec.Ports, corev1.ServicePort{Name: "ssh", Port: 22})
-	_, err = kube.CoreV1().Services("default").Update(t.Context(), svc, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
+	_, err := kube.CoreV1().Services("default").Update(t.Context(), svc, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
 	if !strings.Contains(fmt.Sprint(err), "needs port 22") {
 		t.Errorf("an edit adds 10,000 ports and that of SSH, and the API server answers: %v", err)
 	}

@@ -16,7 +16,7 @@ const (
 	timersPart     = "timers"     // a light lab, whose tests mostly wait
 	largePart      = "large"      // a light lab with nine nodes
 	containersPart = "containers" // a cluster like that of k3s
-	longPart       = "long"       // measurements, which each need a flag
+	longPart       = "long"       // what needs the machine to itself; each measurement also needs a flag
 )
 
 const allParts = "light, timers, large, containers or long"
