@@ -649,7 +649,7 @@ func TestConstantChangesAreReportedWithinTwoSeconds(t *testing.T) {
 	})
 }
 
-// The controller compares these times to tell whether clients can have seen an address.
+// The controller replaces a conflicting address only if the conflict began within seconds of the first announcement.
 func TestSlowAPIServerDoesNotDelayTheTimeOfARole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := kubetest.New(t)
