@@ -156,6 +156,9 @@ func (p *pod) start(c *corev1.Container) (<-chan error, *os.Process, error) {
 	argv := slices.Concat(p.kubelet.Start, []string{program}, c.Command[min(1, len(c.Command)):], c.Args)
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", log, log
+	// Linux gives each session a share of the cores, as it does the control group of a real container. On a busy machine, a
+	// container that starts would otherwise keep the node's other containers waiting for up to a second.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Env = []string{ContainerEnv + "=" + c.Name, "PATH=" + os.Getenv("PATH"), "KUBERNETES_SERVICE_HOST=" + p.kubelet.API.Addr().String(), fmt.Sprintf("KUBERNETES_SERVICE_PORT=%d", p.kubelet.API.Port())}
 	for _, e := range c.Env {
 		value := e.Value
