@@ -93,14 +93,16 @@ func (l steeredLab) waitForServers(t *testing.T, d time.Duration, nodes ...strin
 func (l steeredLab) waitForCondition(t *testing.T, d time.Duration, node, condition, reason string) {
 	t.Helper()
 	began := time.Now()
-	within(t, d, func(ctx context.Context) error {
-		sp, err := speaker(ctx, l.objects, node)
-		if c := meta.FindStatusCondition(sp.Status.Conditions, condition); err == nil && (c == nil || c.Reason != reason) {
-			err = fmt.Errorf("the condition %s of %s is %+v, want the reason %s", condition, node, c, reason)
-		}
-		return err
-	})
+	within(t, d, func(ctx context.Context) error { return l.hasCondition(ctx, node, condition, reason) })
 	t.Logf("%s reports %s %s after %v", node, condition, reason, time.Since(began).Round(100*time.Millisecond))
+}
+
+func (l steeredLab) hasCondition(ctx context.Context, node, condition, reason string) error {
+	sp, err := speaker(ctx, l.objects, node)
+	if c := meta.FindStatusCondition(sp.Status.Conditions, condition); err == nil && (c == nil || c.Reason != reason) {
+		err = fmt.Errorf("the condition %s of %s is %+v, want the reason %s", condition, node, c, reason)
+	}
+	return err
 }
 
 // waitForSteering waits until all Speakers report that steering and the return path are active.
@@ -133,11 +135,19 @@ func (l steeredLab) waitForReachable(t *testing.T, status metav1.ConditionStatus
 	})
 }
 
-// skipWrites makes the tables of steering on a node behave as if its kernel skipped some writes.
+// skipWrites makes the tables of steering on a node behave as if its kernel skipped some writes, until the node reports that. The
+// container can write the tables again at any time, so once is not enough.
 func (l steeredLab) skipWrites(t *testing.T, node string, writes *regexp.Regexp) {
 	t.Helper()
-	listing := l.run(t, node, "for family in netdev ip ip6; do nft --handle list table $family herald; done", "")
-	l.run(t, node, "nft -f -", nettest.Skipping(listing, writes, true))
+	within(t, reportLimit, func(ctx context.Context) error {
+		listing := l.run(t, node, "for family in netdev ip ip6; do nft --handle list table $family herald; done", "")
+		replace := l.Lab.Command(ctx, node, "nft", "-f", "-")
+		replace.Stdin = strings.NewReader(nettest.Skipping(listing, writes, true))
+		if out, err := replace.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return l.hasCondition(ctx, node, v1beta1.SpeakerNotSteering, v1beta1.ReasonKernelSkipsWrites)
+	})
 }
 
 // One fault follows the other. After each, the Speaker names it, and the nodes without it serve all clients.
@@ -168,7 +178,6 @@ func TestSteeringStepsBack(t *testing.T) {
 	for name, writes := range map[string]*regexp.Regexp{"the TTL": nettest.TTLWrites, "MAC addresses": nettest.MACWrites} {
 		step("a kernel does not write "+name, func(t *testing.T) {
 			l.skipWrites(t, "n2", writes)
-			l.waitForCondition(t, reportLimit, "n2", v1beta1.SpeakerNotSteering, v1beta1.ReasonKernelSkipsWrites)
 			l.waitForServers(t, reportLimit, "n1", "n3")
 			l.run(t, "n2", "nft delete table netdev herald", "") // the container writes all tables again
 		})
