@@ -27,13 +27,17 @@ func (d *Driver) ProbePaths(t steering.Table, paths []steering.Path) (lost []ste
 	defer r.close()
 	for _, addr := range t.ProbeAddresses() {
 		p := prober{d.name(), addr}
-		if r.answered[p], err = netfilter.Keys(p.ipTable(), rules.ProbeAnswers); err != nil {
-			return nil, err
-		}
+		others := len(r.waiting)
 		for _, path := range paths {
 			if _, exists := (*priorities)[path]; exists && path.IPv4 == addr.Is4() {
 				r.waiting[path] = p
 			}
+		}
+		if len(r.waiting) == others {
+			continue
+		}
+		if r.answered[p], err = netfilter.Keys(p.ipTable(), rules.ProbeAnswers); err != nil {
+			return nil, err
 		}
 	}
 	for range pathTries {
