@@ -12,9 +12,10 @@ import (
 // flowHolders is like holders for UDP, which fewer nodes may serve.
 type flowHolders struct {
 	receiving
-	receives bool      // this node is a receiver
-	joined   time.Time // when it became one; zero if it was among the first
+	joined time.Time // when this node became a receiver; zero if it was among the first
 }
+
+func (h flowHolders) receives(node string) bool { return slices.Contains(h.receivers, node) }
 
 // updateFlows sets the nodes that get new UDP flows to an address.
 //
@@ -22,9 +23,9 @@ type flowHolders struct {
 // question for a new flow.
 func (s *Planner) updateFlows(h *flowHolders, receivers []string, now time.Time, soon func(time.Time)) {
 	areFirst := len(h.receivers) == 0 && !s.justStarted(now)
+	received := h.receives(s.cluster.Self)
 	h.update(receivers, s.peers, now, soon)
-	received := h.receives
-	if h.receives = slices.Contains(receivers, s.cluster.Self); h.receives && !received && !areFirst {
+	if h.receives(s.cluster.Self) && !received && !areFirst {
 		h.joined = now
 	}
 }
@@ -48,7 +49,7 @@ func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.
 		p, complete := f.peers[node], f.reportIsCompleteAt(h, node)
 		soon(complete)
 		// A node that gets no new flows asks at no cost. When it gets a share, its rules are then ready before the first packet.
-		isFree := !h.receives && slices.Contains(h.receivers, node)
+		isFree := !h.receives(f.cluster.Self) && h.receives(node)
 		if p.rules == network.FlowRules && (p.mayHaveFlows(addr) || p.reported.Before(complete) || isFree) {
 			out.Ask = append(out.Ask, node)
 		}
@@ -59,7 +60,7 @@ func (f search) flowsAmong(addr netip.Addr, h flowHolders, connections steering.
 // reportIsCompleteAt returns from when a peer's report has all of its flows whose packets may have begun to reach this node.
 func (f search) reportIsCompleteAt(h flowHolders, node string) time.Time {
 	changes := []time.Time{h.former[node]}
-	if slices.Contains(h.receivers, node) {
+	if h.receives(node) {
 		changes = append(changes, h.joined, f.cordons.changed.Add(steering.Settling))
 	}
 	return slices.MaxFunc(changes, time.Time.Compare).Add(steering.Settling)
