@@ -87,3 +87,50 @@ func TestCordonKeepsSessionsThatHaveJustBegun(t *testing.T) {
 		}
 	}
 }
+
+// Right after a cordon, each new flow visits all nodes. A node that dies then must delay them only until its death is detected.
+func TestNewFlowsWorkSoonIfANodeDiesRightAfterACordon(t *testing.T) {
+	belongsTo(t, longPart)
+	needsKubeProxy(t)
+	apply(t, append([]byte(bgpObjects), bgpPeer(lab.RouterBFDPort, "routed")...))
+	apply(t, app.Deployment{Name: "on-n2", Replicas: 1, NodeSelector: map[string]string{"kubernetes.io/hostname": "n2"}}.Manifest())
+	routed := map[string]string{"heraldlb.io/address-pool": "routed"}
+	address := addresses(service(t, app.Service{Name: "on-n2", Selects: "on-n2", Annotations: routed}))[0]
+	for _, c := range []struct{ story, cordoned, dies string }{{"no cordon", "", "n3"}, {"a cordon", "n3", "n1"}} {
+		t.Run(c.story, func(t *testing.T) {
+			waitUntilAllNodesServe(t, address)
+			flows := probe.Connect(t.Context(), probe.ConnectConfig{
+				Dial: cluster.Dialer(lab.Remote), Network: "udp", Address: hostPort(address, app.EchoPort), Interval: 10 * time.Millisecond,
+			})
+			defer flows.Stop()
+			succeed := func(n int) {
+				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+				defer cancel()
+				if err := flows.Wait(ctx, n); err != nil {
+					t.Fatal(err)
+				}
+			}
+			succeed(300) // until nodes no longer ask each other because one has joined
+			if c.cordoned != "" {
+				defer patchNode(t, c.cordoned, `{"spec":{"unschedulable":null}}`)
+				patchNode(t, c.cordoned, `{"spec":{"unschedulable":true}}`)
+				succeed(20)
+			}
+			died := time.Now()
+			if err := cluster.Kill(t.Context(), c.dies); err != nil {
+				t.Fatal(err)
+			}
+			defer waitForGossip(t)
+			defer waitForNode(t, c.dies)
+			defer restore(t, cluster.Start, c.dies)
+			succeed(400)
+			r := flows.Stop()
+			failed := r.FailureWindow()
+			t.Logf("%v; they failed for %v", r, failed)
+			failedEarly := len(r.Failures) > 0 && failed.From.Before(died.Add(-r.Pause))
+			if failedEarly || failed.Length() > time.Second+r.Pause {
+				t.Errorf("new flows failed for %v, want at most a second from %s", failed, died.Format("15:04:05.000"))
+			}
+		})
+	}
+}
