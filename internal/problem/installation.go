@@ -67,7 +67,7 @@ var (
 	ManyBuckets = declare(Problem{
 		ID: "MemoryLimitLow", Check: CheckPods, Severity: Warning,
 		Meaning: "the steering container needs that much for distribution AllNodes, mostly for UDP or session affinity",
-		Remedy:  raiseMemory + ", or give these Services an advertisement with distribution EntryNode or followPods: false",
+		Remedy:  raiseMemory + ", or " + fewerBuckets,
 	})
 	ReportsIgnored = declare(Problem{
 		ID: "ReportsIgnored", Check: CheckSpeakers, Severity: Warning,
@@ -122,6 +122,8 @@ var (
 )
 
 const raiseMemory = "set resources.limits.memory of the container to twice its need, in the chart's values or your kustomization"
+
+const fewerBuckets = "give these Services an advertisement with distribution EntryNode or followPods: false"
 
 const separateClasses = "let only one of them serve Services without a class: " +
 	"run Herald's controller with --lb-class=" + service.Class + ", or remove the other one. " +

@@ -113,10 +113,12 @@ func (s *steeringPart) notSteering() steering.Fault {
 	status, cfg := s.status(), s.state.Config
 	asked := slices.ContainsFunc(cfg.L2Advertisements, func(a config.L2Advertisement) bool { return a.AllNodes }) ||
 		slices.ContainsFunc(cfg.BGPAdvertisements, func(a config.BGPAdvertisement) bool { return a.AllNodes })
-	fault := cmp.Or(status.SteeringFault(), s.rewritten())
+	fault := cmp.Or(status.SteeringFault(), s.rewritten(), status.Refused)
 	switch {
 	case !fault.Exists() || s.observes:
 		return steering.Fault{}
+	case fault == status.Refused:
+		fault.Message = "For some addresses, this node only serves the connections that reach it: " + fault.Message
 	case status.Phase == steering.Silent:
 		fault.Message = "The rules of this node no longer follow changes, and expire after a minute: " + fault.Message
 	case asked:

@@ -44,14 +44,21 @@ func Serving(nodes []Node) []int {
 	if len(nodes) == 0 {
 		return nil
 	}
-	out := make([]int, Buckets)
-	if nodes[0].Weight > 0 {
-		out = out[:weightedBuckets]
-	}
+	out := make([]int, bucketsToServe(nodes))
 	for b := range out {
 		out[b] = servingOf(b*Buckets/len(out), nodes)
 	}
 	return out
+}
+
+func bucketsToServe(nodes []Node) int {
+	switch {
+	case len(nodes) == 0:
+		return 0
+	case nodes[0].Weight > 0:
+		return weightedBuckets
+	}
+	return Buckets
 }
 
 // servingOf returns the serving node of one bucket.
@@ -72,16 +79,9 @@ func servingOf(bucket int, nodes []Node) (node int) {
 // Evenly is like Serving, with few buckets for few nodes. Chance would spread these badly, so each node gets a fixed number. Therefore
 // a change can also move some buckets between nodes that stay. Only TCP is sure to survive that.
 func Evenly(nodes []Node) []int {
-	weights := 0
-	for _, n := range nodes {
-		weights += n.weight()
-	}
-	buckets := fewBuckets
-	switch {
-	case len(nodes) == 0 || len(nodes) > fewNodes:
+	buckets := bucketsToServeEvenly(nodes)
+	if buckets == bucketsToServe(nodes) {
 		return Serving(nodes)
-	case weights <= fewestNodes:
-		buckets = fewestBuckets
 	}
 	type wish struct {
 		rank         uint64
@@ -103,6 +103,20 @@ func Evenly(nodes []Node) []int {
 		}
 	}
 	return out
+}
+
+func bucketsToServeEvenly(nodes []Node) int {
+	weights := 0
+	for _, n := range nodes {
+		weights += n.weight()
+	}
+	switch {
+	case len(nodes) == 0 || len(nodes) > fewNodes:
+		return bucketsToServe(nodes)
+	case weights <= fewestNodes:
+		return fewestBuckets
+	}
+	return fewBuckets
 }
 
 // apportion returns how many buckets each node gets. The next bucket always goes to the node with the fewest for its weight.

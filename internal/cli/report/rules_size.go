@@ -11,6 +11,7 @@ import (
 	"heraldlb.io/herald/internal/planner"
 	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/reports"
+	"heraldlb.io/herald/internal/steering"
 )
 
 // This file contains the rules about the size of the cluster.
@@ -27,9 +28,12 @@ type memoryNeed struct{ base, perService, perEntry, perBucket, perSearch int64 }
 
 // memoryNeeds are those of the containers by name.
 var memoryNeeds = map[string]memoryNeed{
-	"controller":      {base: 32 << 20, perService: 9 << 10, perEntry: 60},
-	"speaker":         {base: 32 << 20, perService: 26 << 10}, // with BGP and ten routers
-	steeringContainer: {base: 32 << 20, perService: 2 << 10, perBucket: 600, perSearch: 8 << 10},
+	"controller": {base: 32 << 20, perService: 9 << 10, perEntry: 60},
+	"speaker":    {base: 32 << 20, perService: 26 << 10}, // with BGP and ten routers
+	steeringContainer: {
+		base: steering.BaseMemory, perService: steering.MemoryPerAddress,
+		perBucket: steering.MemoryPerBucket, perSearch: steering.MemoryPerSearch,
+	},
 }
 
 const steeringContainer = "steering"

@@ -117,6 +117,9 @@ func (s *Planner) entry(addr netip.Addr, now time.Time) *steering.Entry {
 	h.setOwner(s.Owner(addr), s.peers, now, own.soon)
 	h.update(class.receiversWith(h.owner), s.peers, now, own.soon)
 	e := &steering.Entry{Set: s.ForRules(set, pods), Search: s.search.among(addr, h, class), Routed: s.cluster.Routed(addr)}
+	if !e.Set.IsEmpty() {
+		e.Namespace = s.cluster.Holders[addr][0].Namespace
+	}
 	_, e.Served = slices.BinarySearch(h.receivers, s.cluster.Self)
 	if e.UDP = pods.Protocols.UDP; e.UDP {
 		s.updateFlows(&h.flows, s.search.flowReceivers(addr, h, set), now, own.soon)

@@ -41,6 +41,7 @@ type response struct {
 	Fault    steering.Fault   `json:"fault,omitzero"`
 	Verdict  steering.Verdict `json:"verdict,omitzero"`
 	NotAsked steering.Fault   `json:"notAsked,omitzero"`
+	Refused  steering.Fault   `json:"refused,omitzero"`
 	Packets  steering.Packets `json:"packets"`
 	PortUse  steering.PortUse `json:"portUse"`
 	// Lingering is the last result of Kernel.Lingering. While Unread is set, it also has the addresses that this node has

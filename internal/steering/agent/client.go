@@ -310,7 +310,7 @@ func (c *Client) record(r request, asked time.Time, answer response, sent revisi
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
 		s.Flushed, s.Lingering, s.NotAsked, s.Preflight = answer.Flushed, answer.Lingering, answer.NotAsked, answer.Preflight
-		s.Flows = answer.Flows
+		s.Flows, s.Refused = answer.Flows, answer.Refused
 		s.Connections, s.Counted = answer.Connections, !answer.Uncounted && r.Count && !c.recount
 		if r.Table != nil {
 			s.Exits = r.Table.Egress.Pods

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -97,6 +98,7 @@ type server struct {
 	mu          sync.Mutex
 	kernel      Kernel
 	table       steering.Table
+	budget      steering.Budget
 	renewed     time.Time // when a speaker last sent or renewed it; zero until the first one
 	ranges      int       // how often they have changed the source ports of pods
 	portUse     steering.PortUse
@@ -130,6 +132,7 @@ func newServer(kernel Kernel, logger log.Logger) *server {
 			untested: signal(), podsChanged: signal(), uncounted: signal(),
 		},
 	}
+	s.budget.Memory = debug.SetMemoryLimit(-1)           // reads the limit, which follows that of the container
 	s.judge.Works = kernel.Steers() && kernel.Inherits() // a pause for the first probes would break connections
 	return s
 }
@@ -279,7 +282,7 @@ func (s *server) apply(r request, changed difference) (answer response, err erro
 		s.renewed = time.Now()
 	}
 	switch {
-	case changed.all || retries || renew && s.renew() != nil:
+	case changed.all || retries || renew && (s.renew() != nil || s.budget.FitsAgain(s.table)):
 		err = s.applyTable()
 	case r.Change != nil:
 		err = s.applyChanged(changed)
@@ -296,7 +299,7 @@ func (s *server) apply(r request, changed difference) (answer response, err erro
 	}
 	answer.Connections, answer.Uncounted = s.count.connections, !s.count.known
 	answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
-	answer.Flows = s.kernel.Flows()
+	answer.Flows, answer.Refused = s.kernel.Flows(), s.budget.Fault()
 	return answer, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/go-kit/log"
@@ -77,4 +78,31 @@ func TestKernelGetsOnlyTheChangeUnlessMoreMayDiffer(t *testing.T) {
 	toN2 := serving(first, true)
 	toN2.Paths = []steering.Path{{Node: "n2"}}
 	expect("all searches skip a node until a probe has come back", toN2, false)
+}
+
+func TestNamespaceIsNamedWhileItExceedsItsShare(t *testing.T) {
+	k := &kernel{inherits: true}
+	s := newServer(k, log.NewNopLogger())
+	s.budget.Memory = 16 << 20
+	s.handle(request{Table: &steering.Table{Self: "n1"}}, nil)
+	change := func(addr netip.Addr, e *steering.Entry) response {
+		return s.handle(request{Change: &steering.Change{Entries: steering.Entries{addr: e}}, Early: true}, nil)
+	}
+	var addrs []netip.Addr
+	var answer response
+	for addr := first; len(addrs) < 30; addr = addr.Next() {
+		set := steering.Set{Nodes: []steering.Node{{Name: "n1"}, {Name: addr.String()}}}
+		addrs, answer = append(addrs, addr), change(addr, &steering.Entry{Set: set, Namespace: "greedy"})
+	}
+	if got, _ := k.last(); !strings.Contains(answer.Refused.Message, "greedy") || len(got.Refused) < 12 {
+		t.Errorf("the server answers %q, and the kernel leaves out %v", answer.Refused, got.Refused)
+	}
+
+	for _, addr := range addrs[:15] { // these have buckets
+		change(addr, nil)
+	}
+	answer = s.handle(request{}, nil)
+	if got, _ := k.last(); answer.Refused.Exists() || len(got.Refused) > 0 || got.Amended {
+		t.Errorf("the rest fits, but the server answers %q, and the kernel leaves out %v", answer.Refused, got.Refused)
+	}
 }
