@@ -193,6 +193,12 @@ func (c *cluster) reportsSteering() error {
 	return expect(f.Steering.State == v1beta1.FeatureActive && f.Steering.Reason == "" && !f.Outdated, "it reports %+v", *f)
 }
 
+// namesGreedyNamespace returns nil if the real node reports that only this namespace exceeds its share.
+func (c *cluster) namesGreedyNamespace() error {
+	found := meta.FindStatusCondition(c.api.Speaker(realNode.String()).Status.Conditions, v1beta1.SpeakerNotSteering)
+	return expect(found != nil && strings.Contains(found.Message, "namespace "+greedyNamespace+" exceeds"), "it reports %v", found)
+}
+
 // steers returns nil if the real node steers, and has applied one of the last Services.
 func (c *cluster) steers() error {
 	if err := c.reportsSteering(); err != nil {
@@ -269,7 +275,7 @@ func (c *cluster) awaitAnnouncements() {
 }
 
 func (c *cluster) isAnnounced(a app) error {
-	conditions := c.api.Service(namespace, a.name()).Status.Conditions
+	conditions := c.api.Service(a.namespace(), a.name()).Status.Conditions
 	return expect(meta.IsStatusConditionTrue(conditions, service.ConditionAnnounced), "%s has the conditions %v", a.name(), conditions)
 }
 

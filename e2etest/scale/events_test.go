@@ -114,7 +114,7 @@ func (c *cluster) createService(i int) {
 	}
 	c.create(a)
 	c.await("the Service has an address", func() (err error) {
-		ingress := c.api.Service(namespace, a.name()).Status.LoadBalancer.Ingress
+		ingress := c.api.Service(a.namespace(), a.name()).Status.LoadBalancer.Ingress
 		if len(ingress) == 0 {
 			return errors.New("it has none")
 		}

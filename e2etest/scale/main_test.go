@@ -43,6 +43,7 @@ type setting struct {
 	protocol        v1beta1.AnnouncementProtocol
 	distribution    v1beta1.Distribution
 	services, nodes int
+	greedy          int // how many of the Services are in greedyNamespace
 	detection       gossip.Detection
 }
 
@@ -61,6 +62,12 @@ func (s setting) hasBGP() bool   { return s.protocol == v1beta1.ProtocolBGP }
 func (s setting) allNodes() bool { return s.distribution == v1beta1.DistributionAllNodes }
 
 var distributions = []v1beta1.Distribution{v1beta1.DistributionEntryNode, v1beta1.DistributionAllNodes}
+
+// withGreedyTenant has six times the buckets that fit the steering container.
+var withGreedyTenant = setting{
+	protocol: v1beta1.ProtocolBGP, distribution: v1beta1.DistributionAllNodes,
+	services: 4000, greedy: 2500, nodes: 100, detection: gossip.DetectWAN,
+}
 
 // settings returns each protocol with each distribution, in each of -sizes.
 func settings(b *testing.B) (all []setting) {
@@ -94,9 +101,14 @@ func BenchmarkScale(b *testing.B) {
 	for _, s := range settings(b) {
 		b.Run(s.String(), func(b *testing.B) { costs = append(costs, newCluster(b, s).measureEvents()) })
 	}
+	b.Run("greedy", func(b *testing.B) {
+		c := newCluster(b, withGreedyTenant)
+		costs = append(costs, c.measureEvents()) // these check that the Services of the other namespace are distributed
+		c.await("the speaker names the namespace", c.namesGreedyNamespace)
+	})
 	var failovers []failover
 	for _, distribution := range distributions {
-		s := setting{v1beta1.ProtocolL2, distribution, 2000, 10, gossip.DetectFast}
+		s := setting{protocol: v1beta1.ProtocolL2, distribution: distribution, services: 2000, nodes: 10, detection: gossip.DetectFast}
 		b.Run("failover-"+string(distribution), func(b *testing.B) {
 			failovers = append(failovers, newCluster(b, s).measureFailover())
 		})

@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	namespace = "web"
-	poolName  = "many"
+	usualNamespace  = "web"
+	greedyNamespace = "greedy" // its Services have session affinity
+	poolName        = "many"
 )
 
 // app is a Service with its pods.
@@ -27,6 +28,7 @@ type app struct {
 	number int
 	addr   netip.Addr // invalid until it has one
 	pods   []node
+	greedy bool
 }
 
 // newApp returns an app with one to five pods on differing nodes. They depend only on its number and that of the nodes.
@@ -42,6 +44,13 @@ func newApp(number, nodes int) app {
 func (a app) name() string       { return fmt.Sprintf("app-%05d", a.number) }
 func (a app) runsOn(n node) bool { return slices.Contains(a.pods, n) }
 
+func (a app) namespace() string {
+	if a.greedy {
+		return greedyNamespace
+	}
+	return usualNamespace
+}
+
 // withFirstPodOn returns the app after its first pod has moved.
 func (a app) withFirstPodOn(n node) app {
 	a.pods = append([]node{n}, a.pods[1:]...)
@@ -50,10 +59,14 @@ func (a app) withFirstPodOn(n node) app {
 
 func (a app) service() *corev1.Service {
 	clusterIP := fmt.Sprintf("10.250.%d.%d", a.number>>8, a.number&255)
+	affinity := corev1.ServiceAffinityNone
+	if a.greedy {
+		affinity = corev1.ServiceAffinityClientIP
+	}
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: a.name(), Labels: map[string]string{"app": a.name()}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: a.namespace(), Name: a.name(), Labels: map[string]string{"app": a.name()}},
 		Spec: corev1.ServiceSpec{
-			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": a.name()},
+			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": a.name()}, SessionAffinity: affinity,
 			ClusterIP: clusterIP, ClusterIPs: []string{clusterIP}, IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol},
 			IPFamilyPolicy: new(corev1.IPFamilyPolicySingleStack), ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyCluster,
 			Ports: []corev1.ServicePort{{Name: "http", Protocol: corev1.ProtocolTCP, Port: 80, TargetPort: intstr.FromInt32(8080)}},
@@ -86,7 +99,7 @@ func (a app) endpoints() *discoveryv1.EndpointSlice {
 		discoveryv1.LabelServiceName: a.name(), discoveryv1.LabelManagedBy: "endpointslice-controller.k8s.io",
 	}
 	slice := &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: namespace, Name: a.name(), Labels: labels},
+		ObjectMeta:  metav1.ObjectMeta{Namespace: a.namespace(), Name: a.name(), Labels: labels},
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Protocol: new(corev1.ProtocolTCP), Port: new(int32(8080))}},
 	}
@@ -95,7 +108,7 @@ func (a app) endpoints() *discoveryv1.EndpointSlice {
 			Addresses:  []string{fmt.Sprintf("10.%d.%d.%d", int(n), a.number>>8, a.number&255)},
 			Conditions: discoveryv1.EndpointConditions{Ready: new(true), Serving: new(true), Terminating: new(false)},
 			NodeName:   new(n.String()),
-			TargetRef:  &corev1.ObjectReference{Kind: "Pod", Namespace: namespace, Name: a.name() + "-" + n.String()},
+			TargetRef:  &corev1.ObjectReference{Kind: "Pod", Namespace: a.namespace(), Name: a.name() + "-" + n.String()},
 		})
 	}
 	return slice
@@ -113,7 +126,9 @@ func (n node) object() *corev1.Node {
 
 // createObjects creates the nodes, the configuration and the apps that exist from the start.
 func (c *cluster) createObjects() {
-	c.api.Create("namespaces", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
+	for _, name := range []string{usualNamespace, greedyNamespace} {
+		c.api.Create("namespaces", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	}
 	for n := range node(c.nodes) {
 		c.api.Create("nodes", n.object())
 	}
@@ -136,7 +151,7 @@ func (c *cluster) createObjects() {
 	}
 	for number := range c.services {
 		a := newApp(number, c.nodes)
-		a.addr = c.address(number)
+		a.addr, a.greedy = c.address(number), number < c.greedy
 		c.create(a)
 		c.apps = append(c.apps, a)
 	}
@@ -155,7 +170,7 @@ func (c *cluster) create(a app) {
 // update writes where the pods of an app are now. Unlike the methods that can fail the benchmark, it can run on any goroutine.
 func (c *cluster) update(a app) error {
 	c.apps[a.number] = a
-	ref := apiserver.Ref{Resource: "endpointslices", Namespace: namespace, Name: a.name()}
+	ref := apiserver.Ref{Resource: "endpointslices", Namespace: a.namespace(), Name: a.name()}
 	err := c.api.Edit(ref, func(apiserver.Object) (apiserver.Object, error) { return apiserver.Encode(a.endpoints()) })
 	c.played.set(a)
 	return err

@@ -119,7 +119,7 @@ func (p *played) report(addr netip.Addr) {
 		return
 	}
 	attempt := v1beta1.Attempt{
-		Namespace: namespace, Name: a.name(), Address: addr.String(), Port: 80, Subnet: lan.String(),
+		Namespace: a.namespace(), Name: a.name(), Address: addr.String(), Port: 80, Subnet: lan.String(),
 		Result: v1beta1.ResultReached, Since: metav1.NewMicroTime(r.since.Time),
 	}
 	if p.hasBGP() {
@@ -134,7 +134,7 @@ func (p *played) report(addr netip.Addr) {
 	}
 	if r.owners[addr] = owner; p.members[owner] != nil {
 		r.reporters[owner].SetAnnouncements(map[netip.Addr][]v1beta1.Announcement{addr: {{
-			Namespace: namespace, Name: a.name(), Address: addr.String(),
+			Namespace: a.namespace(), Name: a.name(), Address: addr.String(),
 			Role: v1beta1.RoleOwner, Protocol: v1beta1.ProtocolL2, Interfaces: []string{link},
 		}}})
 	}

@@ -72,7 +72,11 @@ func printCosts(w io.Writer, results []result) {
 	}
 	const cluster = "| announced by | Services | nodes "
 	row := func(r result) string {
-		return fmt.Sprintf("| %s, `%s` | %d | %d ", r.protocolName(), r.distribution, r.services, r.nodes)
+		services := fmt.Sprint(r.services)
+		if r.greedy > 0 {
+			services += fmt.Sprintf(", %d with affinity", r.greedy)
+		}
+		return fmt.Sprintf("| %s, `%s` | %s | %d ", r.protocolName(), r.distribution, services, r.nodes)
 	}
 	table := func(title string, costOf func(result) (cost, bool)) {
 		fmt.Fprintf(w, "\n%s:\n\n%s| speaker, ms | steering, ms | controller, ms | speaker, KiB | controller, KiB |\n", title, cluster)
