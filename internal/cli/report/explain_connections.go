@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -45,6 +46,9 @@ func (e *explainer) connections(f forecast, o planner.Outlook) {
 	if len(hashed) > 0 && len(serving) != len(o.Hashed) {
 		step.add(fmt.Sprintf("%s: distributed to %s: %s", list(hashed), Count(len(o.Hashed), "node"), text.First(namesOf(o.Hashed), 5)))
 	}
+	if exception := e.shareExceeded(o.Addr); exception != "" {
+		step.add(exception)
+	}
 	advice := ""
 	if len(serving) == 0 {
 		step.Verdict, step.Text = VerdictWarning, "distribution is AllNodes, but no node can distribute connections: each serves what reaches it"
@@ -54,6 +58,17 @@ func (e *explainer) connections(f forecast, o planner.Outlook) {
 		}
 	}
 	e.step(step, advice)
+}
+
+// shareExceeded quotes an entry node of an address that does not distribute all addresses, or returns "". Its Speaker does not list them.
+func (e *explainer) shareExceeded(addr netip.Addr) string {
+	for _, sp := range e.Speakers {
+		c := meta.FindStatusCondition(sp.Status.Conditions, v1beta1.SpeakerNotSteering)
+		if c != nil && c.Reason == v1beta1.ReasonShareExceeded && e.owns(sp.Name, addr) {
+			return fmt.Sprintf("node %s reports an exception. %s", sp.Name, c.Message)
+		}
+	}
+	return ""
 }
 
 // breakingConnections names the announcing nodes that cannot steer. That needs attention only with distribution AllNodes, where

@@ -64,6 +64,20 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 	}
 }
 
+func TestExplainQuotesAnEntryNodeThatLeavesAddressesOut(t *testing.T) {
+	const message = "namespace default exceeds its share"
+	s := steered("TCP AllNodes")
+	for i := range s.Speakers {
+		s.Speakers[i].Status.Conditions = append(s.Speakers[i].Status.Conditions, metav1.Condition{
+			Type: v1beta1.SpeakerNotSteering, Status: metav1.ConditionTrue, Reason: v1beta1.ReasonShareExceeded, Message: message,
+		})
+	}
+	got := fmt.Sprint(Explain(s, &s.Services[0]).Steps)
+	if !strings.Contains(got, "distributed to 1 node") || !strings.Contains(got, "node n1 reports an exception. "+message) {
+		t.Errorf("explain shows %s", got)
+	}
+}
+
 func TestNodeThatRoutersAvoidIsNamedOnlyAfterItsCordon(t *testing.T) {
 	s := routed("Established", "Established")
 	s.Services[0].Status.Conditions = []metav1.Condition{{Type: service.ConditionAllocated, Status: metav1.ConditionTrue}}
