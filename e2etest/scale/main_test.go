@@ -36,7 +36,12 @@ var (
 	patience = flag.Duration("patience", 4*time.Minute, "how long to wait for each effect")
 )
 
-func TestMain(m *testing.M) { nettest.Main(m, func() { parts.FetchRouters(os.Stderr) }) }
+func TestMain(m *testing.M) {
+	nettest.Main(m, func() {
+		parts.InstallForTests(parts.NFT)
+		parts.FetchRouters(os.Stderr)
+	})
+}
 
 // setting describes a cluster.
 type setting struct {
