@@ -81,7 +81,8 @@ func (c *cluster) measureEvents() result {
 func (c *cluster) idleSeconds() (seconds []cost) {
 	defer c.profile("idle")()
 	c.await("the programs are idle", func() error {
-		c.awaitQuiet(time.Second, *patience) // the node checks ten addresses per second, and reports each first result
+		// The node checks ten addresses per second, and reports each first result. It can wait eight seconds between two writes.
+		c.awaitQuiet(10*time.Second, *patience)
 		seconds = nil
 		for range 5 {
 			seconds = append(seconds, c.during(time.Second))
