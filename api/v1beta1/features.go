@@ -72,7 +72,7 @@ const (
 	ReasonSourceFiltered         = "SourceFiltered"         // the network drops packets with the source address of a client
 	ReasonPacketsRewritten       = "PacketsRewritten"       // the network changes the ports of packets between nodes
 	ReasonPeerNotAnswering       = "PeerNotAnswering"       // steering is active, but test packets to some nodes are lost
-	ReasonShareExceeded          = "ShareExceeded"          // the container has no memory to distribute all addresses of a namespace
+	ReasonShareExceeded          = "ShareExceeded"          // the addresses of a namespace exceed its share of the container's memory
 	ReasonAddressNotUsable       = "AddressNotUsable"       // no pod of the node can use the address of its Service
 	ReasonPacketFilterNotChanged = "PacketFilterNotChanged" // any other error
 )

@@ -24,6 +24,7 @@ type State struct {
 	OnNodes  byAddress // of the addresses of nodes
 
 	WithEgress EgressIndex
+	Shares     Shares
 
 	Nodes   map[string]Node
 	Members map[string]network.Member // of the gossip ring, by node
@@ -66,6 +67,7 @@ func New(self string) *State {
 		Members:     map[string]network.Member{},
 		Gone:        map[string]*Absentee{},
 		Back:        map[string]*Absentee{},
+		Shares:      newShares(),
 		changes:     newChanges(),
 		electorates: map[string]*Electorate{},
 	}
@@ -184,7 +186,7 @@ func reindex(index byAddress, key types.NamespacedName, before, now []netip.Addr
 type Changes struct {
 	At        time.Time               // of the Update
 	Config    bool                    // the configuration
-	Addresses map[netip.Addr]struct{} // whose Services changed
+	Addresses map[netip.Addr]struct{} // whose Services changed, or that exceed a share and did not, or the reverse
 	OnNodes   map[netip.Addr]struct{} // the same for addresses of nodes
 	Nodes     map[string]struct{}     // nodes and members
 	Subnets   bool                    // a subnet that contains a Service's address was added to the members, or removed
@@ -201,16 +203,18 @@ func (s *State) Update(now time.Time) Changes {
 	c.At = now
 	s.updateView(now)
 	s.changes = newChanges()
-	if len(c.Nodes) == 0 {
-		return c
-	}
-	if finds := allFindFlows(s.Members); finds != s.FindsFlows {
-		s.FindsFlows = finds
+	rulesChanged := len(c.Nodes) > 0 && allFindFlows(s.Members) != s.FindsFlows
+	if rulesChanged {
+		s.FindsFlows = !s.FindsFlows
 		for addr := range s.Holders {
 			if s.PodsOf(addr).Protocols.UDP {
 				c.Addresses[addr] = struct{}{}
 			}
 		}
+	}
+	s.Shares.update(s, c.Addresses, c.Config || rulesChanged)
+	if len(c.Nodes) == 0 {
+		return c
 	}
 	if c.Subnets = s.updateSubnets(); c.Subnets {
 		clear(s.electorates)
@@ -273,15 +277,18 @@ func (s *State) selects(by config.Selection, pool string, services []types.Names
 		slices.ContainsFunc(services, func(k types.NamespacedName) bool { return by.SelectsService(s.Services[k].Labels) })
 }
 
-// AllNodes reports whether an advertisement of the address has distribution AllNodes.
+// AllNodes reports whether an advertisement of the address has distribution AllNodes, and the shares allow that.
 func (s *State) AllNodes(addr netip.Addr) bool {
-	return s.asks(addr, func(by config.Selection) bool { return by.AllNodes })
+	return s.asks(addr, forAllNodes) && s.Shares.beyond[addr] != asEntryNode
 }
 
-// FollowsPods reports whether all advertisements of the address have followPods.
+// FollowsPods reports whether all advertisements of the address have followPods, and the shares allow that.
 func (s *State) FollowsPods(addr netip.Addr) bool {
-	return !s.asks(addr, func(by config.Selection) bool { return by.IgnoresPods })
+	return !s.asks(addr, toIgnorePods) && s.Shares.beyond[addr] != asIgnoringPods
 }
+
+func forAllNodes(by config.Selection) bool  { return by.AllNodes }
+func toIgnorePods(by config.Selection) bool { return by.IgnoresPods }
 
 // Routed reports whether an advertisement of the address has returnPath Routed.
 func (s *State) Routed(addr netip.Addr) bool {

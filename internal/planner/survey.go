@@ -47,8 +47,6 @@ type Outlook struct {
 	Serving  []steering.Node
 	// Hashed are the nodes that get the traffic for which steering does not search, such as SCTP.
 	Hashed []steering.Node
-	// InRules is what the rules of each node have of these nodes.
-	InRules steering.Set
 
 	// FollowsPods is false if an advertisement of the address has followPods false.
 	FollowsPods bool
@@ -91,6 +89,9 @@ func (s Scene) Stays(addr netip.Addr, node string) election.Reason {
 	return s.speaker(node).owner.Stays(addr)
 }
 
+// Load predicts the size of the steering rules. Unlike Survey, it does not compare each address with each node.
+func (s Scene) Load() cluster.Load { return s.speaker("").Shares.Load() }
+
 // Survey predicts the state of every address with the speakers' own code. The result is sorted by address.
 func Survey(s Scene) []Outlook {
 	p := s.speaker("") // it belongs to no node
@@ -126,7 +127,6 @@ func (p speaker) outlook(addr netip.Addr, steers map[string]bool, peers map[stri
 	o.Verdicts, o.Mismatch = election.Explain(p.Candidates(addr), o.Owner), owner.Mismatch(p.State, addr)
 	set := p.serving.SetOf(addr, steers)
 	o.AllNodes, o.Serving, o.Hashed = p.AllNodes(addr), set.ForTCP(), set.Nodes
-	o.InRules = p.serving.ForRules(set, p.PodsOf(addr))
 	o.FollowsPods, o.Routed = p.FollowsPods(addr), p.Routed(addr)
 	for _, node := range slices.Sorted(maps.Keys(peers)) {
 		prefixes, why, _ := p.routes.Eligible(addr, node, true)

@@ -133,7 +133,7 @@ var containerReasons = []reason{
 	{v1beta1.ReasonPacketsRewritten, "the network changes the ports of packets between nodes",
 		"set net.bridge.bridge-nf-call-iptables and -ip6tables to 0 on the nodes' host, or route instead of forwarding ports; " +
 			"then wait for an hour, or restart the speakers"},
-	{v1beta1.ReasonShareExceeded, "the container has no memory to distribute all addresses of a namespace",
+	{v1beta1.ReasonShareExceeded, "the addresses of a namespace exceed its share of the container's memory",
 		"raise resources.limits.memory of the container steering, or " + fewerBuckets},
 	{v1beta1.ReasonPacketFilterNotChanged, "any other error", readSteeringLog},
 }

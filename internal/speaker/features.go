@@ -11,6 +11,7 @@ import (
 	"heraldlb.io/herald/internal/planner/serving"
 	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/steering"
+	"heraldlb.io/herald/internal/text"
 )
 
 // This file says in the Speaker's status what the steering container does.
@@ -113,12 +114,12 @@ func (s *steeringPart) notSteering() steering.Fault {
 	status, cfg := s.status(), s.state.Config
 	asked := slices.ContainsFunc(cfg.L2Advertisements, func(a config.L2Advertisement) bool { return a.AllNodes }) ||
 		slices.ContainsFunc(cfg.BGPAdvertisements, func(a config.BGPAdvertisement) bool { return a.AllNodes })
-	fault := cmp.Or(status.SteeringFault(), s.rewritten(), status.Refused)
+	fault := cmp.Or(status.SteeringFault(), s.rewritten())
 	switch {
-	case !fault.Exists() || s.observes:
+	case s.observes:
 		return steering.Fault{}
-	case fault == status.Refused:
-		fault.Message = "For some addresses, this node only serves the connections that reach it: " + fault.Message
+	case !fault.Exists():
+		return s.shareExceeded()
 	case status.Phase == steering.Silent:
 		fault.Message = "The rules of this node no longer follow changes, and expire after a minute: " + fault.Message
 	case asked:
@@ -128,6 +129,18 @@ func (s *steeringPart) notSteering() steering.Fault {
 		return steering.Fault{}
 	}
 	return fault
+}
+
+// shareExceeded names the namespaces whose addresses are not all distributed as their advertisements say.
+func (s *steeringPart) shareExceeded() steering.Fault {
+	e := s.state.Shares.Excess()
+	if e.Addresses == 0 {
+		return steering.Fault{}
+	}
+	const format = "The newest addresses of namespace %s exceed its share of the steering container's memory: %d in all, such as %s. " +
+		"With policy Cluster, all nodes serve them wherever their pods are. With policy Local, the entry node does"
+	message := fmt.Sprintf(format, text.First(e.Namespaces, 3), e.Addresses, e.Example)
+	return steering.Fault{Reason: v1beta1.ReasonShareExceeded, Message: message}
 }
 
 // returnPathLost returns the reason and the message of the condition ReturnPathLost. A kernel that has never had a return path

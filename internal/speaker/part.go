@@ -132,7 +132,7 @@ type changes struct {
 	returned  bool            // a member is back that may have announced something meanwhile
 
 	links    bool // interfaces, or other hosts there
-	steering bool // an address has another owner, the links have changed, or lost nodes do not answer on the link
+	steering bool // an address has another owner, the links or the container's memory have changed, or lost nodes do not answer on the link
 	presence bool // a member has come, has gone, is away or is back
 	sessions bool // a BGP session was established or has ended
 

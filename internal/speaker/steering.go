@@ -61,8 +61,11 @@ func (s *steeringPart) wakeup() (<-chan struct{}, func()) {
 	return s.driver.Changed(), nil
 }
 
-func (s *steeringPart) read(*changes) {
+func (s *steeringPart) read(c *changes) {
 	status := s.status()
+	if status.Memory != s.state.Shares.Memory {
+		s.state.Shares.Memory, c.steering = status.Memory, true
+	}
 	s.published.steering = status
 	s.owner.SetPreflight(status.Preflight)
 }

@@ -1,6 +1,7 @@
 package speaker
 
 import (
+	"fmt"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -11,8 +12,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/internal/cluster/clustertest"
 	"heraldlb.io/herald/internal/gossip"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/serving"
@@ -182,10 +186,6 @@ func TestNodeReportsWhatItsContainerDoes(t *testing.T) {
 		{story: "it waits for its probes", statuses: []steering.Status{probing}, allNodes: true, state: v1beta1.FeatureStarting},
 		{story: "it steers", statuses: []steering.Status{steers},
 			state: v1beta1.FeatureActive, health: network.Health{Steers: true, Echoes: true, Rules: network.FlowRules}},
-		{story: "it has no memory for some addresses", allNodes: true,
-			statuses: []steering.Status{with(steers, func(s *steering.Status) { s.Refused = because(v1beta1.ReasonShareExceeded) })},
-			state:    v1beta1.FeatureActive, condition: "NotSteering ShareExceeded",
-			health: network.Health{Steers: true, Echoes: true, Rules: network.FlowRules}},
 		{story: "eBPF replaces kube-proxy", statuses: []steering.Status{refusing}, state: v1beta1.FeatureUnavailable},
 		{story: "and all nodes are to serve", statuses: []steering.Status{refusing}, allNodes: true,
 			state: v1beta1.FeatureUnavailable, condition: "NotSteering NoKubeProxy"},
@@ -396,6 +396,34 @@ func TestSpeakerThatLeavesReportsTheEndOfItsRules(t *testing.T) {
 		l.step()
 		if l.leave(); l.health.Rules != want || l.health.Steers == ends {
 			t.Errorf("the container is removed: %t, and the node reports %+v", ends, l.health)
+		}
+	}
+}
+
+func TestSpeakerPlansForTheMemoryOfItsContainer(t *testing.T) {
+	const services = 20
+	l, container := speakingLoop(t, &fakeBGP{}, false), &fakeSteering{}
+	l.started = true
+	l.SteerBy(container)
+	l.step()
+	l.state.Config.BGPAdvertisements[0].AllNodes = true
+	for i := range services {
+		svc := clustertest.Holds(cluster.Backends{Anywhere: true, Used: []string{fmt.Sprint("n", i)}}, fmt.Sprint("192.0.2.", 150+i))
+		svc.Affinity = true
+		l.state.SetService(types.NamespacedName{Namespace: "greedy", Name: fmt.Sprint(i)}, svc)
+	}
+	for _, c := range []struct {
+		memory int64
+		want   string
+	}{{16 << 20, "namespace greedy exceed its share of the steering container's memory: 4 in all, such as 192.0.2.169"}, {64 << 20, ""}} {
+		container.status = with(steers, func(s *steering.Status) { s.Memory = c.memory })
+		if l.step(); container.table.Memory != c.memory {
+			t.Errorf("the container has %d bytes, and gets a table for %d", c.memory, container.table.Memory)
+		}
+		found := meta.FindStatusCondition(l.status().Conditions, v1beta1.SpeakerNotSteering)
+		isNamed := found != nil && found.Reason == v1beta1.ReasonShareExceeded && strings.Contains(found.Message, c.want)
+		if isNamed != (c.want != "") || found != nil && !isNamed {
+			t.Errorf("with %d bytes, the condition is %+v, want %q", c.memory, found, c.want)
 		}
 	}
 }

@@ -128,11 +128,3 @@ func TestFewBucketsMoveLittleMoreThanTheyMust(t *testing.T) {
 		}
 	}
 }
-
-func TestAddressesWithTheSameNodesShareTheirBuckets(t *testing.T) {
-	two, three := []Node{{"n1", 1}, {"n2", 1}}, []Node{{"n1", 1}, {"n2", 1}, {"n3", 1}}
-	sets := []Set{{}, {TCP: two}, {TCP: two, UDP: two}, {TCP: three}, {TCP: numbered(2), ByClient: true}}
-	if got, want := BucketsOf(sets), 2*fewestBuckets+weightedBuckets+Buckets; got != want {
-		t.Errorf("they have %d buckets, want %d", got, want)
-	}
-}

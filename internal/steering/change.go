@@ -10,9 +10,8 @@ import (
 
 // Entry is all that a Table says about one address. Its slices are shared, and never changed.
 type Entry struct {
-	// Set and Namespace are empty if the entry node serves the address.
-	Set       Set    `json:",omitzero"`
-	Namespace string `json:",omitempty"`
+	// Set is empty if the entry node serves the address.
+	Set Set `json:",omitzero"`
 	// Search and FlowSearch have no Addresses, and are empty if no node is asked.
 	Search, FlowSearch          Search `json:",omitzero"`
 	UDP, Served, Pinged, Routed bool   `json:",omitempty"`
@@ -52,8 +51,7 @@ func (t Table) Entry(addr netip.Addr) *Entry {
 		return nil
 	}
 	e := &Entry{
-		Set: t.Sets[set], Namespace: t.Namespaces[addr],
-		Search: searchFor(t.Searches, addr), FlowSearch: searchFor(t.FlowSearches, addr),
+		Set: t.Sets[set], Search: searchFor(t.Searches, addr), FlowSearch: searchFor(t.FlowSearches, addr),
 		UDP: has(t.UDP, addr), Served: t.Served[addr], Pinged: has(t.Pinged, addr), Routed: has(t.Return.Routed, addr),
 	}
 	if pods, isKept := t.Kept[addr]; isKept {
@@ -68,7 +66,7 @@ func (t Table) Only(addrs []netip.Addr) Table {
 	for _, addr := range addrs {
 		entries[addr] = t.Entry(addr)
 	}
-	t.Sets, t.Addresses, t.Namespaces, t.Served, t.Kept = nil, nil, nil, nil, nil
+	t.Sets, t.Addresses, t.Served, t.Kept = nil, nil, nil, nil
 	t.Searches, t.FlowSearches, t.UDP, t.Pinged, t.Return.Routed = nil, nil, nil, nil, nil
 	t.Put(entries)
 	return t
@@ -76,7 +74,7 @@ func (t Table) Only(addrs []netip.Addr) Table {
 
 // Clone returns a Table that Put does not change with this one.
 func (t Table) Clone() Table {
-	t.Sets, t.Addresses, t.Namespaces = maps.Clone(t.Sets), maps.Clone(t.Addresses), maps.Clone(t.Namespaces)
+	t.Sets, t.Addresses = maps.Clone(t.Sets), maps.Clone(t.Addresses)
 	t.Served, t.Kept = maps.Clone(t.Served), maps.Clone(t.Kept)
 	t.UDP, t.Pinged, t.Return.Routed = slices.Clone(t.UDP), slices.Clone(t.Pinged), slices.Clone(t.Return.Routed)
 	t.Searches, t.FlowSearches = slices.Clone(t.Searches), slices.Clone(t.FlowSearches)
@@ -102,7 +100,6 @@ func (t *Table) Put(entries Entries) {
 
 func (t *Table) put(addr netip.Addr, e *Entry) {
 	delete(t.Addresses, addr)
-	delete(t.Namespaces, addr)
 	delete(t.Served, addr)
 	delete(t.Kept, addr)
 	switch {
@@ -112,8 +109,7 @@ func (t *Table) put(addr netip.Addr, e *Entry) {
 		t.Addresses[addr] = EntryNode
 	default:
 		name := e.Set.Name()
-		t.Namespaces = orEmpty(t.Namespaces)
-		t.Sets[name], t.Addresses[addr], t.Namespaces[addr] = e.Set, name, e.Namespace
+		t.Sets[name], t.Addresses[addr] = e.Set, name
 	}
 	if e.Served {
 		t.Served[addr] = true

@@ -15,7 +15,7 @@ func randomEntry(random *rand.Rand) *Entry {
 	}
 	e := &Entry{UDP: maybe(), Served: maybe(), Pinged: maybe(), Routed: maybe()}
 	if maybe() {
-		e.Set.TCP, e.Namespace = []Node{{"n1", random.IntN(1000)}}, "shop"
+		e.Set.TCP = []Node{{"n1", random.IntN(1000)}}
 	}
 	if maybe() {
 		e.Search.Ask, e.Search.Last = []string{"n2", "n3"}[:1+random.IntN(2)], []string{"", "n4"}[random.IntN(2)]

@@ -28,6 +28,9 @@ func (s Set) Datagrams() Group { return Group{Nodes: s.UDP} }
 // Rest returns the Group for all traffic that has no other one.
 func (s Set) Rest() Group { return Group{Nodes: s.Nodes} }
 
+// Groups returns the Groups for all kinds of traffic.
+func (s Set) Groups() []Group { return []Group{s.ByPort(), s.WithAffinity(), s.Datagrams(), s.Rest()} }
+
 // Name returns a name that depends only on the content of the Group.
 func (g Group) Name() string {
 	if g.Even {
@@ -44,53 +47,10 @@ func (g Group) Serving() []int {
 	return Serving(g.Nodes)
 }
 
-// size returns the length of Serving.
-func (g Group) size() int {
+// Size returns the length of Serving.
+func (g Group) Size() int {
 	if g.Even {
 		return bucketsToServeEvenly(g.Nodes)
 	}
 	return bucketsToServe(g.Nodes)
-}
-
-// BucketsOf returns how many buckets the kernel has for some sets. They take most of the steering container's memory.
-func BucketsOf(sets []Set) int {
-	var all buckets
-	for _, s := range sets {
-		all.add(s)
-	}
-	return all.count
-}
-
-// buckets counts the buckets of sets. Each Group counts once.
-type buckets struct {
-	groups map[string]bool // by name
-	count  int
-}
-
-func (b *buckets) add(s Set) {
-	b.groups = orEmpty(b.groups)
-	for name, size := range b.lacking(s) {
-		b.groups[name] = true
-		b.count += size
-	}
-}
-
-// countWith returns the count as it would be after add.
-func (b *buckets) countWith(s Set) int {
-	count := b.count
-	for _, size := range b.lacking(s) {
-		count += size
-	}
-	return count
-}
-
-// lacking returns the sizes of the groups of a set that have not been counted, by name.
-func (b *buckets) lacking(s Set) map[string]int {
-	sizes := map[string]int{}
-	for _, g := range []Group{s.ByPort(), s.WithAffinity(), s.Datagrams(), s.Rest()} {
-		if name := g.Name(); !b.groups[name] {
-			sizes[name] = g.size()
-		}
-	}
-	return sizes
 }

@@ -61,8 +61,8 @@ type Status struct {
 	Verdict Verdict
 	// NotAsked names the holders that searches skip.
 	NotAsked Fault
-	// Refused names the namespaces with addresses that the entry node serves for lack of memory.
-	Refused Fault
+	// Memory is how many bytes the container may use. It is Unlimited until the container has answered.
+	Memory int64
 	// Returned says by which way answers leave.
 	Returned Returned
 	// Flushed means that the kernel has lost the rules of kube-proxy, so that traffic for Services reaches no pod.

@@ -13,6 +13,8 @@ import (
 // Table is what a node needs for steering. Nodes is the same on all nodes, and so are the Sets for distribution AllNodes.
 type Table struct {
 	Self string
+	// Memory is the Status.Memory for which the Table was planned.
+	Memory int64 `json:",omitempty"`
 	// Nodes are all nodes of the cluster, sorted.
 	Nodes []string
 	// Links are the interfaces of this node on which packets for the addresses arrive.
@@ -21,10 +23,6 @@ type Table struct {
 	Sets map[string]Set
 	// Addresses are all addresses that the cluster announces, with the name of their set or EntryNode.
 	Addresses map[netip.Addr]string
-	// Namespaces has the namespace of each address with a set (see Budget).
-	Namespaces map[netip.Addr]string `json:",omitempty"`
-	// Refused are those of them for which the container has no memory. The entry node serves them. The container sets it.
-	Refused map[netip.Addr]string `json:"-"`
 	// Searches say which nodes this one asks for connections that it does not know. An address that no other node holds has none.
 	// They are sorted by their nodes.
 	Searches []Search
@@ -70,14 +68,6 @@ type Table struct {
 	Withheld bool `json:"-"`
 	Egress   Egress
 	Return   Return
-}
-
-// SetOf returns the set that the kernel has for an address.
-func (t Table) SetOf(addr netip.Addr) Set {
-	if _, isRefused := t.Refused[addr]; isRefused {
-		return Set{}
-	}
-	return t.Sets[t.Addresses[addr]]
 }
 
 // HasUDP reports whether an address is in UDP.

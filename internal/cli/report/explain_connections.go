@@ -60,7 +60,7 @@ func (e *explainer) connections(f forecast, o planner.Outlook) {
 	e.step(step, advice)
 }
 
-// shareExceeded quotes an entry node of an address that does not distribute all addresses, or returns "". Its Speaker does not list them.
+// shareExceeded quotes an entry node of an address at which a namespace exceeds its share, or returns "". Its Speaker lists no addresses.
 func (e *explainer) shareExceeded(addr netip.Addr) string {
 	for _, sp := range e.Speakers {
 		c := meta.FindStatusCondition(sp.Status.Conditions, v1beta1.SpeakerNotSteering)

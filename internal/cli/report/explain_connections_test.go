@@ -64,7 +64,7 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 	}
 }
 
-func TestExplainQuotesAnEntryNodeThatLeavesAddressesOut(t *testing.T) {
+func TestExplainQuotesAnEntryNodeAtWhichAShareIsExceeded(t *testing.T) {
 	const message = "namespace default exceeds its share"
 	s := steered("TCP AllNodes")
 	for i := range s.Speakers {

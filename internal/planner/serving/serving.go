@@ -91,8 +91,8 @@ func (s *Planner) readNodes(now time.Time) {
 // frame returns a Table without addresses.
 func (s *Planner) frame(now time.Time) steering.Table {
 	t := steering.Table{
-		Self: s.cluster.Self, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)), Links: s.lastLinks,
-		NodeLost: now.Before(s.cluster.Lost.At.Add(resetTime)), FindsFlows: s.cluster.FindsFlows,
+		Self: s.cluster.Self, Memory: s.cluster.Shares.Memory, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)),
+		Links: s.lastLinks, NodeLost: now.Before(s.cluster.Lost.At.Add(resetTime)), FindsFlows: s.cluster.FindsFlows,
 		Away: s.away(), RewrittenAt: s.cluster.RewrittenAt, NodeAddresses: s.nodeAddresses(),
 	}
 	for _, m := range s.cluster.Unattended {
@@ -116,10 +116,7 @@ func (s *Planner) entry(addr netip.Addr, now time.Time) *steering.Entry {
 	set := s.setOf(addr, pods, class.servers)
 	h.setOwner(s.Owner(addr), s.peers, now, own.soon)
 	h.update(class.receiversWith(h.owner), s.peers, now, own.soon)
-	e := &steering.Entry{Set: s.ForRules(set, pods), Search: s.search.among(addr, h, class), Routed: s.cluster.Routed(addr)}
-	if !e.Set.IsEmpty() {
-		e.Namespace = s.cluster.Holders[addr][0].Namespace
-	}
+	e := &steering.Entry{Set: s.forRules(set, pods), Search: s.search.among(addr, h, class), Routed: s.cluster.Routed(addr)}
 	_, e.Served = slices.BinarySearch(h.receivers, s.cluster.Self)
 	if e.UDP = pods.Protocols.UDP; e.UDP {
 		s.updateFlows(&h.flows, s.search.flowReceivers(addr, h, set), now, own.soon)

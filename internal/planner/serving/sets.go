@@ -58,8 +58,8 @@ func (s *Planner) setOf(addr netip.Addr, pods cluster.Pods, servers servers) ste
 	return s.alsoForUDP(set, pods.Protocols)
 }
 
-// ForRules returns a set with only what the traffic of its address needs. TCP needs few buckets, and other protocols many.
-func (s *Planner) ForRules(set steering.Set, pods cluster.Pods) steering.Set {
+// forRules returns a set with only what the traffic of its address needs. TCP needs few buckets, and other protocols many.
+func (s *Planner) forRules(set steering.Set, pods cluster.Pods) steering.Set {
 	isByEndpoints := set.TCP == nil && len(set.Nodes) > 0 && set.Nodes[0].Weight > 0
 	if isByEndpoints && !set.ByClient && s.cluster.FindsFlows { // some earlier rules are not asked for their connections
 		set.TCP = set.Nodes

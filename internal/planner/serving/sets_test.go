@@ -130,13 +130,3 @@ func TestOnlyTCPHasFewBuckets(t *testing.T) {
 		}
 	}
 }
-
-func TestBucketsCountForTheNamespaceOfTheirService(t *testing.T) {
-	for distribution, want := range map[string]string{"EntryNode": "", "AllNodes": shop.Namespace} {
-		p := steeringNodes(t, "L2Advertisement all {distribution: "+distribution+"}", "")
-		p.SetService(shop, withUDP(443, "a@n2"))
-		if table, _ := p.Update(epoch); table.Namespaces[vipAddr] != want {
-			t.Errorf("%s: the namespaces are %v, want %q", distribution, table.Namespaces, want)
-		}
-	}
-}

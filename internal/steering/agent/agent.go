@@ -27,7 +27,7 @@ type request struct {
 	Leaving steering.Leaving `json:"leaving,omitempty"`
 	// Ending says why the speaker is about to end.
 	Ending steering.Ending `json:"ending,omitempty"`
-	// Ping only asks for an answer. It comes from a liveness probe.
+	// Ping only asks for the Memory. It comes from a liveness probe, or begins the requests of a speaker.
 	Ping bool `json:"ping,omitempty"`
 }
 
@@ -35,13 +35,14 @@ type response struct {
 	// Connections is the last result of Kernel.Count. Uncounted means that there is none.
 	Connections int  `json:"connections,omitempty"`
 	Uncounted   bool `json:"uncounted,omitempty"`
+	// Memory is in the answer to a Ping; see steering.Status.
+	Memory int64 `json:"memory,omitempty"`
 	// News means that this is no answer: the speaker is to ask again, because the answer would differ now.
 	News bool `json:"news,omitempty"`
 	// Fault is why the kernel does not follow the Table.
 	Fault    steering.Fault   `json:"fault,omitzero"`
 	Verdict  steering.Verdict `json:"verdict,omitzero"`
 	NotAsked steering.Fault   `json:"notAsked,omitzero"`
-	Refused  steering.Fault   `json:"refused,omitzero"`
 	Packets  steering.Packets `json:"packets"`
 	PortUse  steering.PortUse `json:"portUse"`
 	// Lingering is the last result of Kernel.Lingering. While Unread is set, it also has the addresses that this node has

@@ -221,6 +221,20 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 	renew := time.NewTicker(renewInterval)
 	defer renew.Stop()
 	out := json.NewEncoder(conn)
+	ask := func(r request) (response, error) {
+		if err := out.Encode(r); err != nil {
+			return response{}, err
+		}
+		select {
+		case <-ctx.Done():
+			return response{}, context.Cause(ctx)
+		case answer := <-answers:
+			return answer, nil
+		}
+	}
+	if err := c.readMemory(ask); err != nil {
+		return err
+	}
 	var sent revision
 	var failing time.Time // since when the kernel refuses; zero if it does not
 	var early bool        // see request
@@ -230,14 +244,9 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 		if r, next, due := c.nextRequest(sent); due {
 			r.Early, sent = early, next
 			asked := time.Now()
-			if err := out.Encode(r); err != nil {
+			answer, err := ask(r)
+			if err != nil {
 				return err
-			}
-			var answer response
-			select {
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			case answer = <-answers:
 			}
 			if r.Table != nil {
 				hasEgress = len(r.Table.Egress.Addresses) > 0
@@ -267,6 +276,22 @@ func (c *Client) converse(ctx context.Context, conn net.Conn) error {
 	}
 }
 
+// readMemory asks the server how much memory it has.
+func (c *Client) readMemory(ask func(request) (response, error)) error {
+	c.update(c.owe)
+	answer, err := ask(request{Ping: true})
+	if err != nil {
+		return err
+	}
+	c.update(func() {
+		c.answered.Memory = answer.Memory
+		if c.table.revision == none { // otherwise, the server owes the answer to the Table
+			c.owed = time.Time{}
+		}
+	})
+	return nil
+}
+
 // receive passes on the server's answers until the connection ends.
 func (c *Client) receive(conn net.Conn, answers chan<- response) error {
 	for in := json.NewDecoder(bufio.NewReader(conn)); ; {
@@ -285,8 +310,11 @@ func (c *Client) receive(conn net.Conn, answers chan<- response) error {
 // nextRequest returns the request that leads from the revision sent to the next one, and whether there is anything to ask yet.
 func (c *Client) nextRequest(sent revision) (r request, next revision, due bool) {
 	c.update(func() {
-		r.Table, r.Change = c.table.takeSince(sent)
-		next = c.table.revision
+		next = sent
+		if c.table.current.Memory == c.answered.Memory { // otherwise the Table may not fit, and the speaker plans another one
+			r.Table, r.Change = c.table.takeSince(sent)
+			next = c.table.revision
+		}
 		r.Count, r.Recount, r.Leaving, r.Ending = c.counts, c.recount, c.leaving, c.ending
 		c.recount = false
 		if due = next != none || r.Ending != steering.Restart; due {
@@ -310,7 +338,7 @@ func (c *Client) record(r request, asked time.Time, answer response, sent revisi
 		s := &c.answered
 		s.Phase, s.Fault, s.Verdict, s.Returned = steering.Following, answer.Fault, answer.Verdict, answer.Returned
 		s.Flushed, s.Lingering, s.NotAsked, s.Preflight = answer.Flushed, answer.Lingering, answer.NotAsked, answer.Preflight
-		s.Flows, s.Refused = answer.Flows, answer.Refused
+		s.Flows = answer.Flows
 		s.Connections, s.Counted = answer.Connections, !answer.Uncounted && r.Count && !c.recount
 		if r.Table != nil {
 			s.Exits = r.Table.Egress.Pods

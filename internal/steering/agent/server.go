@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"runtime/debug"
@@ -98,7 +99,7 @@ type server struct {
 	mu          sync.Mutex
 	kernel      Kernel
 	table       steering.Table
-	budget      steering.Budget
+	written     steering.Written
 	renewed     time.Time // when a speaker last sent or renewed it; zero until the first one
 	ranges      int       // how often they have changed the source ports of pods
 	portUse     steering.PortUse
@@ -132,9 +133,16 @@ func newServer(kernel Kernel, logger log.Logger) *server {
 			untested: signal(), podsChanged: signal(), uncounted: signal(),
 		},
 	}
-	s.budget.Memory = debug.SetMemoryLimit(-1)           // reads the limit, which follows that of the container
 	s.judge.Works = kernel.Steers() && kernel.Inherits() // a pause for the first probes would break connections
 	return s
+}
+
+// memoryLimit returns Go's limit, which follows that of the container.
+func memoryLimit() int64 {
+	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
+		return limit
+	}
+	return steering.Unlimited
 }
 
 // refusedAll reports whether the kernel has been asked, and has accepted no rules. It does not wait for a request that hangs.
@@ -192,7 +200,7 @@ func (s *server) handle(r request, news chan struct{}) response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.Ping {
-		return response{}
+		return response{Memory: memoryLimit()}
 	}
 	s.ending, s.speakers[news] = r.Ending, true
 	s.noteFlush()
@@ -282,7 +290,7 @@ func (s *server) apply(r request, changed difference) (answer response, err erro
 		s.renewed = time.Now()
 	}
 	switch {
-	case changed.all || retries || renew && (s.renew() != nil || s.budget.FitsAgain(s.table)):
+	case changed.all || retries || renew && s.renew() != nil:
 		err = s.applyTable()
 	case r.Change != nil:
 		err = s.applyChanged(changed)
@@ -299,7 +307,7 @@ func (s *server) apply(r request, changed difference) (answer response, err erro
 	}
 	answer.Connections, answer.Uncounted = s.count.connections, !s.count.known
 	answer.Lingering, answer.Unread = s.lingering.Or(s.unread), s.unread != network.AddressFilter{}
-	answer.Flows, answer.Refused = s.kernel.Flows(), s.budget.Fault()
+	answer.Flows = s.kernel.Flows()
 	return answer, nil
 }
 

@@ -93,12 +93,11 @@ func (s *server) applyChanged(d difference) error {
 	if time.Now().Before(s.lacksUntil) {
 		return s.lacks
 	}
-	if d.all || !s.budget.Charge(s.table, d.addrs) {
+	if d.all || !s.written.Fits(s.table, d.addrs) {
 		d = difference{all: true}
-		s.budget.Divide(s.table)
+		s.written.Reset(s.table)
 	}
 	table := d.markIn(s.table)
-	table.Refused = s.budget.Refused()
 	table.Skipped, table.Flushed, table.Age = s.paths.Skipped(), s.flushed, time.Since(s.renewed).Truncate(time.Second)
 	if !s.judge.Works {
 		table = table.Withhold()

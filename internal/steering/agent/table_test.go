@@ -2,10 +2,12 @@ package agent
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
+	"runtime/debug"
 	"slices"
-	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/go-kit/log"
 
@@ -80,29 +82,54 @@ func TestKernelGetsOnlyTheChangeUnlessMoreMayDiffer(t *testing.T) {
 	expect("all searches skip a node until a probe has come back", toN2, false)
 }
 
-func TestNamespaceIsNamedWhileItExceedsItsShare(t *testing.T) {
+// The speaker has planned before its container has started, and the container then restarts with a higher limit.
+func TestServerGetsOnlyTablesThatWerePlannedForItsMemory(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	synctest.Test(t, func(t *testing.T) {
+		p := newPod(t, &kernel{inherits: true})
+		p.after(0)
+		planned := int64(steering.Unlimited)
+		for _, memory := range []int64{64 << 20, 512 << 20} {
+			start := p.kill()
+			p.Steer(steering.Table{Self: "n1", Memory: planned, Nodes: []string{"new"}})
+			p.after(0)
+			debug.SetMemoryLimit(memory)
+			start()
+			_, before := p.kernel.last()
+			status := p.after(retryInterval)
+			if _, after := p.kernel.last(); status.Memory != memory || after != before {
+				t.Errorf("the speaker learns of %d of %d bytes, and the kernel gets %d Tables for %d", status.Memory, memory, after-before, planned)
+			}
+			planned = memory
+			p.Steer(steering.Table{Self: "n1", Memory: planned})
+			status = p.after(outdatedAfter)
+			if got, _ := p.kernel.last(); got.Memory != memory || !status.Steers() {
+				t.Errorf("the kernel has a Table for %d of %d bytes, and the status is %+v", got.Memory, memory, status)
+			}
+		}
+	})
+}
+
+// Among many addresses, the pods of one move again and again. The kernel keeps the buckets of each change until it gets a whole Table.
+func TestUnusedBucketsDoNotPileUp(t *testing.T) {
+	const memory, moves = 64 << 20, 100
 	k := &kernel{inherits: true}
 	s := newServer(k, log.NewNopLogger())
-	s.budget.Memory = 16 << 20
-	s.handle(request{Table: &steering.Table{Self: "n1"}}, nil)
-	change := func(addr netip.Addr, e *steering.Entry) response {
-		return s.handle(request{Change: &steering.Change{Entries: steering.Entries{addr: e}}, Early: true}, nil)
+	s.handle(request{Table: &steering.Table{Self: "n1", Memory: memory}}, nil)
+	buckets, wholes := 0, 0
+	for i := range moves {
+		set := steering.Set{TCP: []steering.Node{{Name: fmt.Sprint("n", i)}}, ByClient: true}
+		s.handle(request{Change: &steering.Change{Entries: steering.Entries{first: {Set: set}}}, Early: true}, nil)
+		if got, _ := k.last(); got.Amended {
+			buckets += steering.Buckets
+		} else {
+			buckets, wholes = 0, wholes+1
+		}
+		if buckets*steering.MemoryPerBucket > memory/10 {
+			t.Fatalf("after move %d, changes have added %d buckets", i, buckets)
+		}
 	}
-	var addrs []netip.Addr
-	var answer response
-	for addr := first; len(addrs) < 30; addr = addr.Next() {
-		set := steering.Set{Nodes: []steering.Node{{Name: "n1"}, {Name: addr.String()}}}
-		addrs, answer = append(addrs, addr), change(addr, &steering.Entry{Set: set, Namespace: "greedy"})
-	}
-	if got, _ := k.last(); !strings.Contains(answer.Refused.Message, "greedy") || len(got.Refused) < 12 {
-		t.Errorf("the server answers %q, and the kernel leaves out %v", answer.Refused, got.Refused)
-	}
-
-	for _, addr := range addrs[:15] { // these have buckets
-		change(addr, nil)
-	}
-	answer = s.handle(request{}, nil)
-	if got, _ := k.last(); answer.Refused.Exists() || len(got.Refused) > 0 || got.Amended {
-		t.Errorf("the rest fits, but the server answers %q, and the kernel leaves out %v", answer.Refused, got.Refused)
+	if wholes > moves/10 {
+		t.Errorf("%d moves took %d whole Tables", moves, wholes)
 	}
 }

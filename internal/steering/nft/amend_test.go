@@ -2,7 +2,6 @@ package nft
 
 import (
 	"maps"
-	"net/netip"
 	"os/exec"
 	"slices"
 	"strings"
@@ -43,30 +42,6 @@ func TestConnectionsFollowPodsAndSurviveThat(t *testing.T) {
 	if c.drivers["n1"].amended == 0 {
 		t.Error("the whole tables were written")
 	}
-}
-
-func TestTrafficSurvivesThatItsAddressLosesAndRegainsItsBuckets(t *testing.T) {
-	c := newUDPCluster(t)
-	c.steers("n2")
-	before, sessionsBefore := c.connect(10), c.sessions(gamePort)
-	c.servedBy("n2", "the address has buckets", sessionsBefore...)
-
-	table := c.table("n1")
-	table.Refused = map[netip.Addr]string{vips[0]: "greedy", vips[1]: "greedy"}
-	c.in("n1", func() error { return c.drivers["n1"].Apply(table) })
-	during, sessionsDuring := c.connect(10), c.sessions(gamePort)
-	if got := spread(during); got["n1"] != len(during) {
-		t.Errorf("new connections are served by %v, want the entry node", got)
-	}
-	goOn := func(when string) {
-		c.alive(when, slices.Concat(before, during))
-		c.servedBy("n2", when, sessionsBefore...)
-		c.servedBy("n1", when, sessionsDuring...)
-	}
-	goOn("it has none")
-
-	c.steers("n2")
-	goOn("it has buckets again")
 }
 
 func TestChangeAfterAFlushWritesAllRules(t *testing.T) {

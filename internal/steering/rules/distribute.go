@@ -80,8 +80,8 @@ func (n node) distributed() iter.Seq[netip.Addr] {
 // having yields the addresses whose set has a property.
 func (n node) having(property func(steering.Set) bool) iter.Seq[netip.Addr] {
 	return func(yield func(netip.Addr) bool) {
-		for addr := range n.Addresses {
-			if property(n.SetOf(addr)) && !yield(addr) {
+		for addr, name := range n.Addresses {
+			if property(n.Sets[name]) && !yield(addr) {
 				return
 			}
 		}
@@ -108,7 +108,7 @@ func (s steer) findGroup(v version) (rules []Rule) {
 // groupOf returns the statement that finds the group for a kind of traffic. Its rule ends if the address has none.
 func (s steer) groupOf(kind string, v version, group func(steering.Set) steering.Group) Assign {
 	hasGroup := func(set steering.Set) bool { return len(group(set).Nodes) > 0 }
-	number := func(addr netip.Addr) fmt.Stringer { return s.groups.add(group(s.SetOf(addr))) }
+	number := func(addr netip.Addr) fmt.Stringer { return s.groups.add(group(s.node.Sets[s.Addresses[addr]])) }
 	groups := s.byAddress(Set{Name: "groups" + v.name + "-" + kind, Data: Priority}, v, s.having(hasGroup), number)
 	return Assign{Field: Priority, To: Mapped{Key: v.destination, Map: groups}}
 }

@@ -1,0 +1,116 @@
+package e2etest
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+
+	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/app"
+	"heraldlb.io/herald/e2etest/install"
+	"heraldlb.io/herald/e2etest/lab"
+	"heraldlb.io/herald/e2etest/probe"
+	"heraldlb.io/herald/internal/steering"
+)
+
+// limitSteering restarts the speakers with another limit for the memory of their steering containers.
+func (l steeredLab) limitSteering(t *testing.T, limit string) {
+	t.Helper()
+	l.kubectl(t, "-n", install.Namespace, "set", "env", "daemonset/"+install.Speaker, "-c", "steering", "GOMEMLIMIT="+limit)
+	within(t, time.Minute, func(ctx context.Context) error { return install.Ready(ctx, l.Kube, len(l.Lab.Nodes())) })
+	l.waitForSteering(t)
+}
+
+func (l steeredLab) kubectl(t *testing.T, args ...string) {
+	t.Helper()
+	if out, err := l.Lab.Kubectl(t.Context(), args...); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// greedyObjects returns Services with session affinity, and endpoints that give each one buckets of its own.
+func greedyObjects(count int) (services, endpoints []byte) {
+	for i := range count {
+		services = fmt.Appendf(services, `---
+{apiVersion: v1, kind: Service, metadata: {name: greedy-%d, annotations: {heraldlb.io/addresses: 192.0.2.%d}},
+ spec: {type: LoadBalancer, sessionAffinity: ClientIP, ports: [{port: 80, protocol: UDP}]}}
+`, i, 210+i)
+		endpoints = fmt.Appendf(endpoints, `---
+{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: greedy-%d, labels: {kubernetes.io/service-name: greedy-%[1]d}},
+ addressType: IPv4, ports: [{port: 80, protocol: UDP}], endpoints: [{addresses: [10.244.99.1], nodeName: other-%[1]d}]}
+`, i)
+	}
+	return services, endpoints
+}
+
+// Older Services of its namespace use up the share. The Service has policy Local, so the entry node then serves it alone.
+func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
+	belongsTo(t, longPart)
+	oldest := newSteeredLab(t)
+	l := oldest
+	l.addr = netip.MustParseAddr("192.0.2.240")
+	l.limitSteering(t, "32MiB")
+	greedyServices, greedyEndpoints := greedyObjects(20)
+	newest := app.Service{Name: "newest", Selects: "testapp", Type: "LoadBalancer", ExternalTrafficPolicy: string(local),
+		IPFamilyPolicy: "SingleStack", Annotations: map[string]string{"heraldlb.io/addresses": l.addr.String()}}
+	advertisement := l2Advertisement("many", preferNode("n1")+", distribution: AllNodes")
+	apply := func(manifests ...[]byte) {
+		for _, m := range manifests {
+			if err := l.Lab.Apply(t.Context(), m); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	apply(poolManifest("many", "addresses: [192.0.2.210-192.0.2.240]"), advertisement, greedyServices, newest.Manifest())
+
+	var held []*probe.Holder
+	sessions := map[net.Conn]app.Answer{}
+	goesOn := func(when string, servers ...string) {
+		t.Helper()
+		l.waitForServers(t, reportLimit, servers...)
+		time.Sleep(3 * steering.Settling) // until then, former serving nodes are asked whatever they report
+		waitForData(t, held)
+		if broken := brokenConnections(held); len(broken) > 0 {
+			t.Fatalf("%s: %d connections broke, the first one: %+v", when, len(broken), broken[0])
+		}
+		for session, want := range sessions {
+			if got := exchange(t, session); got != want {
+				t.Fatalf("%s: the answer to %s was %+v, and is now %+v", when, session.LocalAddr(), want, got)
+			}
+		}
+		for _, client := range []string{lab.Client, lab.Remote} {
+			dial := l.Lab.Dialer(client)
+			h, err := probe.Hold(t.Context(), probe.HoldConfig{
+				Dial: dial, Address: hostPort(l.addr, app.EchoPort), Count: 20, Echo: 100 * time.Millisecond,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { h.Stop() })
+			session, err := dial(t.Context(), "udp", hostPort(l.addr, app.EchoPort))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { session.Close() })
+			exchange(t, session) // it has more than one, as sessions do
+			held, sessions[session] = append(held, h), exchange(t, session)
+			t.Logf("%s: %s serves a new session of %s", when, sessions[session].Node, client)
+		}
+	}
+	goesOn("all buckets fit", "n1", "n2", "n3")
+
+	apply(greedyEndpoints)
+	l.waitForCondition(t, reportLimit, "n1", v1beta1.SpeakerNotSteering, v1beta1.ReasonShareExceeded)
+	goesOn("the share is exceeded", "n1")
+	oldest.waitForServers(t, reportLimit, "n1", "n2", "n3")
+
+	l.kubectl(t, "cordon", "n1", "n3")
+	goesOn("its owner is cordoned", "n2")
+	l.kubectl(t, "uncordon", "n1", "n3")
+
+	l.limitSteering(t, "64MiB")
+	goesOn("the limit is raised", "n1", "n2", "n3")
+}
