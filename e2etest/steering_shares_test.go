@@ -105,6 +105,7 @@ func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
 	apply(greedyEndpoints)
 	l.waitForCondition(t, reportLimit, "n1", v1beta1.SpeakerNotSteering, v1beta1.ReasonShareExceeded)
 	goesOn("the share is exceeded", "n1")
+	heraldctlOn(t, l.Lab).expect(t, 3, "explain newest", "so the entry node serves it alone")
 	oldest.waitForServers(t, reportLimit, "n1", "n2", "n3")
 
 	l.kubectl(t, "cordon", "n1", "n3")

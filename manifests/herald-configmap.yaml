@@ -447,7 +447,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "5"
+        heraldlb.io/manifest-revision: "6"
     spec:
       containers:
       - env:
@@ -668,7 +668,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "5"
+        heraldlb.io/manifest-revision: "6"
     spec:
       containers:
       - env:

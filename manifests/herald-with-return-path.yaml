@@ -3124,6 +3124,12 @@ spec:
                 description: features says what the steering container does on the
                   node. Speakers of earlier versions omit it.
                 properties:
+                  dividedMemory:
+                    description: |-
+                      dividedMemory is the container's memory in bytes, while a namespace exceeds its share of it. Which addresses are
+                      affected follows from that, and from the Services and their endpoints.
+                    format: int64
+                    type: integer
                   egress:
                     description: 'egress: pods of the node connect to the outside
                       with the addresses of their Services.'
@@ -4013,7 +4019,7 @@ spec:
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "5"
+        heraldlb.io/manifest-revision: "6"
     spec:
       containers:
       - env:
@@ -4569,7 +4575,7 @@ spec:
       labels:
         app.kubernetes.io/component: speaker
         app.kubernetes.io/name: herald
-        heraldlb.io/manifest-revision: "5"
+        heraldlb.io/manifest-revision: "6"
     spec:
       containers:
       - env:

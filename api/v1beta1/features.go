@@ -22,6 +22,12 @@ type Features struct {
 	//
 	// +optional
 	Outdated bool `json:"outdated,omitempty"`
+
+	// dividedMemory is the container's memory in bytes, while a namespace exceeds its share of it. Which addresses are
+	// affected follows from that, and from the Services and their endpoints.
+	//
+	// +optional
+	DividedMemory int64 `json:"dividedMemory,omitempty"`
 }
 
 // Feature is the state of one feature on a node.

@@ -9,7 +9,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: controller}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: controller, heraldlb.io/manifest-revision: "5"}
+      labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: controller, heraldlb.io/manifest-revision: "6"}
     spec:
       serviceAccountName: herald-controller
       priorityClassName: system-cluster-critical

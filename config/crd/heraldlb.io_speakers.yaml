@@ -225,6 +225,12 @@ spec:
                 description: features says what the steering container does on the
                   node. Speakers of earlier versions omit it.
                 properties:
+                  dividedMemory:
+                    description: |-
+                      dividedMemory is the container's memory in bytes, while a namespace exceeds its share of it. Which addresses are
+                      affected follows from that, and from the Services and their endpoints.
+                    format: int64
+                    type: integer
                   egress:
                     description: 'egress: pods of the node connect to the outside
                       with the addresses of their Services.'

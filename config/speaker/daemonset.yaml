@@ -9,7 +9,7 @@ spec:
   updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker, heraldlb.io/manifest-revision: "5"}
+      labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker, heraldlb.io/manifest-revision: "6"}
     spec:
       serviceAccountName: herald-speaker
       hostNetwork: true

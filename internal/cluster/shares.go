@@ -73,6 +73,9 @@ func newShares() Shares {
 // Excess returns what exceeds the shares, as of the last State.Update.
 func (s *Shares) Excess() Excess { return s.excess }
 
+// IsBeyond reports whether an address exceeds the share of its namespace, as of the last State.Update.
+func (s *Shares) IsBeyond(addr netip.Addr) bool { return s.beyond[addr] != 0 }
+
 // Load returns the Load as of the last State.Update.
 func (s *Shares) Load() Load {
 	load := Load{Buckets: s.buckets.size, Searches: s.searches.size}

@@ -23,7 +23,7 @@ var version, commit, registry string
 
 // ManifestRevision counts the changes of Herald's manifests. Their pods have it as a label, and programs report it. So
 // heraldctl can tell that a program is older than its manifest, although versions and tags have no order.
-const ManifestRevision = 5
+const ManifestRevision = 6
 
 // Version returns the version of this build, or that of the module if `go install` built it, or "devel".
 func Version() string {

@@ -24,6 +24,7 @@ type Scene struct {
 	cluster.News
 	Members []network.Member
 	Claims  map[netip.Addr]string // the node that announces an address by ARP and NDP
+	Memory  int64                 // see cluster.Shares
 }
 
 // Outlook is the predicted state of one address, once all speakers have reacted to a Scene.
@@ -51,6 +52,9 @@ type Outlook struct {
 	// FollowsPods is false if an advertisement of the address has followPods false.
 	FollowsPods bool
 
+	// BeyondShare is true if the address exceeds the share of its namespace. AllNodes or FollowsPods is false then.
+	BeyondShare bool
+
 	// Routed is true if an advertisement of the address has returnPath Routed.
 	Routed bool
 }
@@ -73,6 +77,7 @@ type speaker struct {
 func (s Scene) speaker(node string) speaker {
 	state := cluster.New(node)
 	p := speaker{state, owner.New(state), routes.New(state), serving.New(state)}
+	p.Shares.Memory = s.Memory
 	p.Read(s.News)
 	p.SetMembers(s.Members)
 	var claims []election.Claim
@@ -127,7 +132,7 @@ func (p speaker) outlook(addr netip.Addr, steers map[string]bool, peers map[stri
 	o.Verdicts, o.Mismatch = election.Explain(p.Candidates(addr), o.Owner), owner.Mismatch(p.State, addr)
 	set := p.serving.SetOf(addr, steers)
 	o.AllNodes, o.Serving, o.Hashed = p.AllNodes(addr), set.ForTCP(), set.Nodes
-	o.FollowsPods, o.Routed = p.FollowsPods(addr), p.Routed(addr)
+	o.FollowsPods, o.BeyondShare, o.Routed = p.FollowsPods(addr), p.Shares.IsBeyond(addr), p.Routed(addr)
 	for _, node := range slices.Sorted(maps.Keys(peers)) {
 		prefixes, why, _ := p.routes.Eligible(addr, node, true)
 		if why != election.Fit {

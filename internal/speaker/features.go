@@ -45,6 +45,9 @@ func (s *steeringPart) features() *v1beta1.Features {
 		UDPSessions: status.Steers(),
 		Outdated:    status.Outdated,
 	}
+	if s.state.Shares.Excess().Addresses > 0 {
+		f.DividedMemory = s.state.Shares.Memory
+	}
 	if status.Steers() {
 		f.Steering = featureOf(true, cmp.Or(s.rewritten(), status.NotAsked))
 	}

@@ -421,7 +421,8 @@ func TestSpeakerPlansForTheMemoryOfItsContainer(t *testing.T) {
 			t.Errorf("the container has %d bytes, and gets a table for %d", c.memory, container.table.Memory)
 		}
 		found := meta.FindStatusCondition(l.status().Conditions, v1beta1.SpeakerNotSteering)
-		isNamed := found != nil && found.Reason == v1beta1.ReasonShareExceeded && strings.Contains(found.Message, c.want)
+		isNamed := l.status().Features.DividedMemory == c.memory && found != nil &&
+			found.Reason == v1beta1.ReasonShareExceeded && strings.Contains(found.Message, c.want)
 		if isNamed != (c.want != "") || found != nil && !isNamed {
 			t.Errorf("with %d bytes, the condition is %+v, want %q", c.memory, found, c.want)
 		}

@@ -18,7 +18,7 @@ spec:
       labels:
         app.kubernetes.io/name: herald
         app.kubernetes.io/component: controller
-        heraldlb.io/manifest-revision: "5"
+        heraldlb.io/manifest-revision: "6"
         {{- with .Values.controller.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- with .Values.controller.podAnnotations }}
       annotations: {{ toYaml . | nindent 8 }}

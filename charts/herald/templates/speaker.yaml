@@ -20,7 +20,7 @@ spec:
       labels:
         app.kubernetes.io/name: herald
         app.kubernetes.io/component: speaker
-        heraldlb.io/manifest-revision: "5"
+        heraldlb.io/manifest-revision: "6"
         {{- with .Values.speaker.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- with .Values.speaker.podAnnotations }}
       annotations: {{ toYaml . | nindent 8 }}

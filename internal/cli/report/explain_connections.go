@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
 	"heraldlb.io/herald/api/v1beta1"
@@ -29,6 +28,9 @@ func (e *explainer) connections(f forecast, o planner.Outlook) {
 		serving = o.Hashed
 	}
 	step := Step{Title: "Connections", Address: o.Addr.String(), Verdict: VerdictOK, Text: "distributed to " + Count(len(serving), "node")}
+	if o.BeyondShare {
+		e.beyondShare(o)
+	}
 	if !o.AllNodes {
 		e.breakingConnections(o.Addr)
 		return
@@ -46,9 +48,6 @@ func (e *explainer) connections(f forecast, o planner.Outlook) {
 	if len(hashed) > 0 && len(serving) != len(o.Hashed) {
 		step.add(fmt.Sprintf("%s: distributed to %s: %s", list(hashed), Count(len(o.Hashed), "node"), text.First(namesOf(o.Hashed), 5)))
 	}
-	if exception := e.shareExceeded(o.Addr); exception != "" {
-		step.add(exception)
-	}
 	advice := ""
 	if len(serving) == 0 {
 		step.Verdict, step.Text = VerdictWarning, "distribution is AllNodes, but no node can distribute connections: each serves what reaches it"
@@ -60,15 +59,15 @@ func (e *explainer) connections(f forecast, o planner.Outlook) {
 	e.step(step, advice)
 }
 
-// shareExceeded quotes an entry node of an address at which a namespace exceeds its share, or returns "". Its Speaker lists no addresses.
-func (e *explainer) shareExceeded(addr netip.Addr) string {
-	for _, sp := range e.Speakers {
-		c := meta.FindStatusCondition(sp.Status.Conditions, v1beta1.SpeakerNotSteering)
-		if c != nil && c.Reason == v1beta1.ReasonShareExceeded && e.owns(sp.Name, addr) {
-			return fmt.Sprintf("node %s reports an exception. %s", sp.Name, c.Message)
-		}
+// beyondShare says why an address is not distributed as its advertisement says.
+func (e *explainer) beyondShare(o planner.Outlook) {
+	effect := "the entry node serves it alone"
+	if o.AllNodes {
+		effect = "all nodes serve it, wherever its pods are"
 	}
-	return ""
+	step := Step{Title: "Share", Address: o.Addr.String(), Verdict: VerdictWarning}
+	step.Text = fmt.Sprintf("namespace %s exceeds its share of the steering container's memory, so %s", o.Services[0].Namespace, effect)
+	e.step(step, problem.NotSteering.Because(v1beta1.ReasonShareExceeded).Remedy)
 }
 
 // breakingConnections names the announcing nodes that cannot steer. That needs attention only with distribution AllNodes, where
@@ -210,7 +209,7 @@ func (e *explainer) withoutForwarding(f forecast, o planner.Outlook, svc cluster
 		return "run the pods on nodes that can announce the address, and not on " + text.First(others, 5)
 	case len(o.Services) > 1:
 		return "give the Service an address of its own, or run the pods of all Services at this address on one node"
-	case !allSteer || cannotPassOn:
+	case !allSteer || cannotPassOn || o.BeyondShare:
 		return local
 	case mayMove && onlyOwnerServes && len(pods) == 1 && o.FollowsPods && f.scene.Stays(o.Addr, pods[0]) == election.Fit:
 		return fmt.Sprintf("run heraldctl move %s --to %s", o.Addr, pods[0])

@@ -64,17 +64,24 @@ func TestExplainSaysOnWhichNodesConnectionsDepend(t *testing.T) {
 	}
 }
 
-func TestExplainQuotesAnEntryNodeAtWhichAShareIsExceeded(t *testing.T) {
-	const message = "namespace default exceeds its share"
-	s := steered("TCP AllNodes")
-	for i := range s.Speakers {
-		s.Speakers[i].Status.Conditions = append(s.Speakers[i].Status.Conditions, metav1.Condition{
-			Type: v1beta1.SpeakerNotSteering, Status: metav1.ConditionTrue, Reason: v1beta1.ReasonShareExceeded, Message: message,
-		})
-	}
-	got := fmt.Sprint(Explain(s, &s.Services[0]).Steps)
-	if !strings.Contains(got, "distributed to 1 node") || !strings.Contains(got, "node n1 reports an exception. "+message) {
-		t.Errorf("explain shows %s", got)
+func TestExplainSaysWhichServicesExceedAShare(t *testing.T) {
+	s := spread("TCP affinity AllNodes")
+	oldest, newer := &s.Services[0], &s.Services[200]
+	const exceeds = "namespace default exceeds its share"
+	for _, c := range []struct {
+		memory int64
+		svc    *corev1.Service
+		want   string
+	}{
+		{0, newer, "distributed to 3 nodes"},
+		{64 << 20, oldest, "distributed to 1 node"},
+		{64 << 20, newer, "distributed to 20 nodes"},
+	} {
+		s.Speakers[0].Status.Features.DividedMemory = c.memory
+		got := fmt.Sprint(Explain(s, c.svc).Steps)
+		if !strings.Contains(got, c.want) || strings.Contains(got, exceeds) != (c.memory > 0 && c.svc == newer) {
+			t.Errorf("with %d bytes, explain shows %s for %s, want %q", c.memory, got, c.svc.Name, c.want)
+		}
 	}
 }
 

@@ -28,6 +28,9 @@ func (s *Snapshot) scene(cfg *config.Config) planner.Scene {
 		if m.Health.Steers {
 			out.Members[i].Health.Rules = rulesOf(features[m.Node])
 		}
+		if f := features[m.Node]; f != nil {
+			out.Memory = max(out.Memory, f.DividedMemory)
+		}
 	}
 	for i := range s.Nodes {
 		out.Nodes[s.Nodes[i].Name] = cluster.NodeOf(&s.Nodes[i])

@@ -12,7 +12,7 @@ import (
 )
 
 // revisions has the checksum of the default manifest for each revision.
-var revisions = map[int]string{1: "9dce6d4fcb06", 2: "05b86fa7cf98", 3: "88d27ecb9dc4", 4: "650e7829cf6a", 5: "317e4cfb47c4"}
+var revisions = map[int]string{1: "9dce6d4fcb06", 2: "05b86fa7cf98", 3: "88d27ecb9dc4", 4: "650e7829cf6a", 5: "317e4cfb47c4", 6: "fd380d0b6c39"}
 
 // heraldctl doctor finds outdated programs only if the revision grows with the manifest. The chart's tests compare it with this one.
 func TestRevisionChangesWithTheManifest(t *testing.T) {
