@@ -114,4 +114,6 @@ func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
 
 	l.limitSteering(t, "64MiB")
 	goesOn("the limit is raised", "n1", "n2", "n3")
+	l.limitSteering(t, "32MiB") // nodes disagree meanwhile, as in an upgrade from a build without shares
+	goesOn("the limit is lowered", "n2")
 }

@@ -17,7 +17,8 @@ const leastRoom = 16 * steering.Buckets
 // of memory would end steering and egress for all.
 //
 // While all buckets fit, each address gets its own. Otherwise each namespace gets the same share, and what one does not need goes to the
-// others. Its newest addresses beyond that get their fallback. The result does not depend on the past, so all nodes agree on it.
+// others. Its newest addresses beyond that get their fallback. The result does not depend on the past, so all nodes with the same
+// Memory agree on it.
 type Shares struct {
 	// Memory is how many bytes the container may use, or steering.Unlimited. It may be set, and counts from the next State.Update.
 	Memory int64

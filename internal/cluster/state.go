@@ -186,7 +186,7 @@ func reindex(index byAddress, key types.NamespacedName, before, now []netip.Addr
 type Changes struct {
 	At        time.Time               // of the Update
 	Config    bool                    // the configuration
-	Addresses map[netip.Addr]struct{} // whose Services changed, or that exceed a share and did not, or the reverse
+	Addresses map[netip.Addr]struct{} // whose Services changed, or that began or ceased to exceed a share
 	OnNodes   map[netip.Addr]struct{} // the same for addresses of nodes
 	Nodes     map[string]struct{}     // nodes and members
 	Subnets   bool                    // a subnet that contains a Service's address was added to the members, or removed

@@ -40,11 +40,11 @@ func (f search) classOf(addr netip.Addr) *class {
 	return c
 }
 
-// receiversWith returns the receivers of an address with an owner at layer 2, or "".
-func (c *class) receiversWith(owner string) []string {
-	at, has := slices.BinarySearch(c.receivers, owner)
+// withOwner returns some sorted nodes with the owner of an address at layer 2, which can be "".
+func withOwner(nodes []string, owner string) []string {
+	at, has := slices.BinarySearch(nodes, owner)
 	if has || owner == "" {
-		return c.receivers
+		return nodes
 	}
-	return slices.Insert(slices.Clone(c.receivers), at, owner)
+	return slices.Insert(slices.Clone(nodes), at, owner)
 }

@@ -32,7 +32,10 @@ func (s *Planner) updateFlows(h *flowHolders, receivers []string, now time.Time,
 
 // flowReceivers returns the nodes that can get new UDP flows to an address; sorted. With distribution AllNodes, entry nodes do not.
 func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (out []string) {
-	if len(set.Nodes) == 0 || !f.cluster.AllNodes(addr) {
+	switch allNodes := f.cluster.AllNodes(addr); {
+	case !allNodes && f.cluster.Shares.IsBeyond(addr): // its receivers are those for distribution AllNodes
+		return withOwner(f.announcers(addr), h.owner)
+	case !allNodes || len(set.Nodes) == 0:
 		return h.receivers
 	}
 	for _, n := range set.ForUDP() {

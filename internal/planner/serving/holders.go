@@ -149,7 +149,7 @@ func (f search) further(addr netip.Addr, h *holders) []string {
 	if h.owner == f.cluster.Self { // their clients come here next
 		nodes = slices.AppendSeq(nodes, maps.Keys(h.cached))
 	}
-	if len(f.returned) > 0 && f.cluster.AllNodes(addr) {
+	if len(f.returned) > 0 && f.mayBeDistributed(addr) {
 		nodes = append(nodes, f.returned...)
 	}
 	for _, l := range f.lingering {
@@ -201,7 +201,7 @@ func (s *Planner) withEndpoints(addr netip.Addr) (out []string) {
 // follow from what all nodes know: a node that finds itself here reports no connections, and relies on the others to ask it.
 func (f search) receivers(addr netip.Addr, servers []steering.Node) []string {
 	out := slices.Clone(f.announcers(addr))
-	if f.cluster.AllNodes(addr) {
+	if f.mayBeDistributed(addr) {
 		for _, n := range servers { // not only those for TCP and UDP: SCTP and nodes with earlier versions use them all
 			out = append(out, n.Name)
 		}

@@ -115,7 +115,7 @@ func (s *Planner) entry(addr netip.Addr, now time.Time) *steering.Entry {
 	h, pods, class := s.holders[addr], s.cluster.PodsOf(addr), s.search.classOf(addr)
 	set := s.setOf(addr, pods, class.servers)
 	h.setOwner(s.Owner(addr), s.peers, now, own.soon)
-	h.update(class.receiversWith(h.owner), s.peers, now, own.soon)
+	h.update(withOwner(class.receivers, h.owner), s.peers, now, own.soon)
 	e := &steering.Entry{Set: s.forRules(set, pods), Search: s.search.among(addr, h, class), Routed: s.cluster.Routed(addr)}
 	_, e.Served = slices.BinarySearch(h.receivers, s.cluster.Self)
 	if e.UDP = pods.Protocols.UDP; e.UDP {

@@ -23,9 +23,15 @@ type servers struct {
 	instead []steering.Node // those that serve while this node is cordoned, if only routers distribute the connections
 }
 
+// mayBeDistributed reports whether any node may use distribution AllNodes for an address. One with another limit of memory, or with an
+// earlier version, can do so although the address exceeds a share here.
+func (s *Planner) mayBeDistributed(addr netip.Addr) bool {
+	return s.cluster.AllNodes(addr) || s.cluster.Shares.IsBeyond(addr)
+}
+
 func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out servers) {
 	may := func(node string) bool { return settled[node] }
-	if self := s.cluster.Self; !s.cluster.AllNodes(addr) {
+	if self := s.cluster.Self; !s.mayBeDistributed(addr) {
 		may = func(node string) bool {
 			c, _ := s.cluster.Router(addr, node)
 			return settled[node] && c.Unfit() == election.Fit

@@ -44,31 +44,58 @@ func useUpShare(p speaker) {
 	}
 }
 
-// So its searches, its UDP flows, and its moves in a cordon need no rules of their own.
+// planShop plans a Service with pods on the owner n1, and on n2.
+func planShop(p speaker, spec corev1.ServiceSpec, policy corev1.ServiceExternalTrafficPolicy, now time.Time) *steering.Entry {
+	p.Owner = func(netip.Addr) string { return "n1" }
+	p.SetService(shop, serviceWith(spec, policy, vipAddr, "a@n1", "b@n2"))
+	table, _ := p.Update(now)
+	return table.Entry(vipAddr)
+}
+
+// Nodes with another limit still distribute it, so the same nodes must be asked for its connections.
 func TestAddressBeyondAShareIsPlannedAsWithAnotherAdvertisement(t *testing.T) {
+	const asked = "{distribution: AllNodes}"
 	for policy, like := range map[corev1.ServiceExternalTrafficPolicy]string{
 		"Cluster": "{distribution: AllNodes, followPods: false}",
 		"Local":   "{distribution: EntryNode}",
 	} {
-		for _, kind := range []string{"L2Advertisement", "BGPAdvertisement"} {
+		for _, kind := range []string{"L2Advertisement a ", "BGPAdvertisement a "} {
 			for _, cordoned := range []string{"", "n1", "n2"} {
 				for _, spec := range traffic {
-					p, other := steeringNodes(t, kind+" a {distribution: AllNodes}", cordoned), steeringNodes(t, kind+" a "+like, cordoned)
-					useUpShare(p)
-					plan := func(p speaker) *steering.Entry {
-						p.Owner = func(netip.Addr) string { return "n1" }
-						p.SetService(shop, serviceWith(spec, policy, vipAddr, "a@n1", "b@n2"))
-						table, _ := p.Update(epoch)
-						return table.Entry(vipAddr)
-					}
-					got, want := plan(p), plan(other)
-					if !got.Equal(want) || p.SurvivesMoves(vipAddr) != other.SurvivesMoves(vipAddr) {
+					beyond, other := steeringNodes(t, kind+asked, cordoned), steeringNodes(t, kind+like, cordoned)
+					useUpShare(beyond)
+					got, want := planShop(beyond, spec, policy, epoch), planShop(other, spec, policy, epoch)
+					within := planShop(steeringNodes(t, kind+asked, cordoned), spec, policy, epoch)
+					want.Search, want.Served = within.Search, within.Served
+					got.FlowSearch, want.FlowSearch = steering.Search{}, steering.Search{} // see the next test
+					if !got.Equal(want) || beyond.SurvivesMoves(vipAddr) != other.SurvivesMoves(vipAddr) {
 						t.Errorf("%s, %s, cordoned %q, %v, affinity %q: it has %+v and survives moves: %t, want %+v",
-							policy, kind, cordoned, spec.Ports, spec.SessionAffinity, got, p.SurvivesMoves(vipAddr), want)
+							policy, kind, cordoned, spec.Ports, spec.SessionAffinity, got, beyond.SurvivesMoves(vipAddr), want)
 					}
 				}
 			}
 		}
+	}
+}
+
+// The youngest flows are in no report yet. Later, a question for each new flow would use the limit that all tenants share.
+func TestFormerServingNodeIsAskedForFlowsUntilItHasReported(t *testing.T) {
+	p, udp := steeringNodes(t, "L2Advertisement a {distribution: AllNodes}", ""), traffic[1]
+	now := epoch
+	asked := func(after time.Duration) string {
+		now = now.Add(after)
+		return fmt.Sprint(planShop(p, udp, "Local", now).FlowSearch.Ask)
+	}
+	asked(0)
+	if got := asked(time.Minute); got != "[]" {
+		t.Errorf("while the address has buckets, %s are asked", got)
+	}
+	useUpShare(p)
+	if got := asked(time.Second); got != "[n2]" {
+		t.Errorf("when it exceeds the share, %s are asked, want n2", got)
+	}
+	if got := asked(2 * steering.Settling); got != "[]" {
+		t.Errorf("after its report, %s are asked", got)
 	}
 }
 
