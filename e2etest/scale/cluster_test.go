@@ -196,7 +196,7 @@ func (c *cluster) reportsSteering() error {
 // namesGreedyNamespace returns nil if the real node reports that only this namespace exceeds its share.
 func (c *cluster) namesGreedyNamespace() error {
 	found := meta.FindStatusCondition(c.api.Speaker(realNode.String()).Status.Conditions, v1beta1.SpeakerNotSteering)
-	return expect(found != nil && strings.Contains(found.Message, "namespace "+greedyNamespace+" exceeds"), "it reports %v", found)
+	return expect(found != nil && strings.Contains(found.Message, "namespace "+greedyNamespace+" exceed "), "it reports %v", found)
 }
 
 // steers returns nil if the real node steers, and has applied one of the last Services.
