@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,17 +32,23 @@ func (l steeredLab) kubectl(t *testing.T, args ...string) {
 	}
 }
 
-// greedyObjects returns Services with session affinity, and endpoints that give each one buckets of its own.
+// greedyObjects returns Services with policy Local, and endpoints that give each one buckets of its own.
 func greedyObjects(count int) (services, endpoints []byte) {
 	for i := range count {
 		services = fmt.Appendf(services, `---
 {apiVersion: v1, kind: Service, metadata: {name: greedy-%d, annotations: {heraldlb.io/addresses: 192.0.2.%d}},
- spec: {type: LoadBalancer, sessionAffinity: ClientIP, ports: [{port: 80, protocol: UDP}]}}
-`, i, 210+i)
+ spec: {type: LoadBalancer, externalTrafficPolicy: Local, ports: [{port: 80, protocol: UDP}]}}
+`, i, 130+i)
+		var pods []string
+		for node, count := range map[string]int{"n2": 1 + i%8, "n3": 1 + i/8} {
+			for range count {
+				pods = append(pods, fmt.Sprintf("{addresses: [10.244.99.%d], nodeName: %s}", 1+len(pods), node))
+			}
+		}
 		endpoints = fmt.Appendf(endpoints, `---
 {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: greedy-%d, labels: {kubernetes.io/service-name: greedy-%[1]d}},
- addressType: IPv4, ports: [{port: 80, protocol: UDP}], endpoints: [{addresses: [10.244.99.1], nodeName: other-%[1]d}]}
-`, i)
+ addressType: IPv4, ports: [{port: 80, protocol: UDP}], endpoints: [%s]}
+`, i, strings.Join(pods, ", "))
 	}
 	return services, endpoints
 }
@@ -53,7 +60,7 @@ func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
 	l := oldest
 	l.addr = netip.MustParseAddr("192.0.2.240")
 	l.limitSteering(t, "32MiB")
-	greedyServices, greedyEndpoints := greedyObjects(20)
+	greedyServices, greedyEndpoints := greedyObjects(64)
 	newest := app.Service{Name: "newest", Selects: "testapp", Type: "LoadBalancer", ExternalTrafficPolicy: string(local),
 		IPFamilyPolicy: "SingleStack", Annotations: map[string]string{"heraldlb.io/addresses": l.addr.String()}}
 	advertisement := l2Advertisement("many", preferNode("n1")+", distribution: AllNodes")
@@ -64,7 +71,7 @@ func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
 			}
 		}
 	}
-	apply(poolManifest("many", "addresses: [192.0.2.210-192.0.2.240]"), advertisement, greedyServices, newest.Manifest())
+	apply(poolManifest("many", "addresses: [192.0.2.130-192.0.2.199, 192.0.2.240/32]"), advertisement, greedyServices, newest.Manifest())
 
 	var held []*probe.Holder
 	sessions := map[net.Conn]app.Answer{}

@@ -24,6 +24,7 @@ type Shares struct {
 	Memory int64
 
 	needs             map[netip.Addr]need // except for those that are zero
+	usable            usableCache
 	buckets, searches total
 	beyond            map[netip.Addr]fallback
 	excess            Excess
@@ -38,7 +39,7 @@ type Excess struct {
 	Example    netip.Addr // the one that is furthest beyond a share
 }
 
-// Load is the size of the steering rules on each node, as far as it depends on where pods are.
+// Load is the size of the steering rules on each node, as far as it depends on which nodes serve.
 type Load struct {
 	Buckets  int // if they all fit
 	Searches int
@@ -54,21 +55,25 @@ type total struct {
 
 func newTotal() total { return total{users: map[part]int{}} }
 
-func (t *total) add(p part) {
-	if t.users[p]++; t.users[p] == 1 {
-		t.size += p.size
+func (t *total) add(parts ...part) {
+	for _, p := range parts {
+		if t.users[p]++; t.users[p] == 1 {
+			t.size += p.size
+		}
 	}
 }
 
-func (t *total) remove(p part) {
-	if t.users[p]--; t.users[p] == 0 {
-		t.size -= p.size
-		delete(t.users, p)
+func (t *total) remove(parts ...part) {
+	for _, p := range parts {
+		if t.users[p]--; t.users[p] == 0 {
+			t.size -= p.size
+			delete(t.users, p)
+		}
 	}
 }
 
 func newShares() Shares {
-	return Shares{needs: map[netip.Addr]need{}, buckets: newTotal(), searches: newTotal()}
+	return Shares{needs: map[netip.Addr]need{}, usable: usableCache{}, buckets: newTotal(), searches: newTotal()}
 }
 
 // Excess returns what exceeds the shares, as of the last State.Update.
@@ -86,16 +91,9 @@ func (s *Shares) Load() Load {
 	return load
 }
 
-// update reads the needs of the changed addresses, or of all. It adds to changed those that are distributed in another way now.
-func (s *Shares) update(state *State, changed map[netip.Addr]struct{}, all bool) {
-	for addr := range changed {
-		s.set(addr, needOf(state, addr))
-	}
-	if all {
-		for addr := range state.Holders {
-			s.set(addr, needOf(state, addr))
-		}
-	}
+// update reads the needs that some changes can affect. It adds the addresses that are distributed in another way now to the changes.
+func (s *Shares) update(state *State, c Changes, rulesChanged bool) {
+	s.readNeeds(state, c, rulesChanged)
 	room, before := s.roomBeside(len(state.Holders)), s.beyond
 	if !s.stale && room == s.room {
 		return
@@ -104,8 +102,28 @@ func (s *Shares) update(state *State, changed map[netip.Addr]struct{}, all bool)
 	for _, some := range []map[netip.Addr]fallback{before, s.beyond} {
 		for addr := range some {
 			if before[addr] != s.beyond[addr] {
-				changed[addr] = struct{}{}
+				c.Addresses[addr] = struct{}{}
 			}
+		}
+	}
+}
+
+func (s *Shares) readNeeds(state *State, c Changes, rulesChanged bool) {
+	changed := c.Addresses
+	if rulesChanged || c.Config || c.Subnets {
+		clear(s.usable)
+		changed = maps.Clone(changed)
+		for addr := range state.Holders {
+			changed[addr] = struct{}{}
+		}
+	}
+	nodes := s.usable.update(state, c.Nodes)
+	for addr := range changed {
+		s.set(addr, needOf(state, addr, s.usable))
+	}
+	if len(nodes) > 0 {
+		for addr, n := range s.needs {
+			s.set(addr, needAfter(state, addr, n, nodes, s.usable))
 		}
 	}
 }
@@ -117,22 +135,29 @@ func (s *Shares) set(addr netip.Addr, n need) {
 	}
 	s.stale = s.stale || !s.takesSameTurn(old, n)
 	if known {
-		s.buckets.remove(old.buckets)
+		s.buckets.remove(old.own[:]...)
+		s.buckets.remove(old.common)
 		s.searches.remove(old.searches)
+	}
+	if n == (need{}) {
 		delete(s.needs, addr)
+		return
 	}
-	if n != (need{}) {
-		s.buckets.add(n.buckets)
-		s.searches.add(n.searches)
-		s.needs[addr] = n
-	}
+	s.buckets.add(n.own[:]...)
+	s.buckets.add(n.common)
+	s.searches.add(n.searches)
+	s.needs[addr] = n
 }
 
 // takesSameTurn reports whether an address only exchanges buckets of its own for as many others, as when a pod moves.
 func (s *Shares) takesSameTurn(old, n need) bool {
-	areOwn := s.buckets.users[old.buckets] == 1 && s.buckets.users[n.buckets] == 0
-	old.buckets.name, old.searches = n.buckets.name, n.searches
-	return areOwn && old == n
+	for i, p := range n.own {
+		if s.buckets.users[old.own[i]] == 1 && s.buckets.users[p] == 0 {
+			old.own[i].name = p.name
+		}
+	}
+	old.searches = n.searches
+	return old == n
 }
 
 // divide decides which addresses exceed a share.
@@ -143,8 +168,11 @@ func (s *Shares) divide(room int) {
 	}
 	s.beyond = map[netip.Addr]fallback{}
 	used, namespaces := newTotal(), map[string]bool{}
+	for _, n := range s.needs {
+		used.add(n.common) // no fallback saves these
+	}
 	for _, t := range s.inTurns() {
-		if used.add(t.buckets); used.size > room {
+		if used.add(t.own[:]...); used.size > room {
 			s.beyond[t.addr], namespaces[t.namespace], s.excess.Example = t.fallback, true, t.addr
 		}
 	}
@@ -168,10 +196,10 @@ type turn struct {
 	used int // the buckets of its namespace, up to this address
 }
 
-// inTurns returns the addresses with buckets. The next one is always the oldest of the namespace that then has the fewest buckets.
+// inTurns returns the addresses with own buckets. The next one is always the oldest of the namespace that then has the fewest buckets.
 func (s *Shares) inTurns() (turns []*turn) {
 	for addr, n := range s.needs {
-		if n.buckets.size > 0 {
+		if n.own != (buckets{}) {
 			turns = append(turns, &turn{need: n, addr: addr})
 		}
 	}
@@ -181,7 +209,7 @@ func (s *Shares) inTurns() (turns []*turn) {
 		if used[t.namespace] == nil {
 			used[t.namespace] = new(newTotal())
 		}
-		used[t.namespace].add(t.buckets)
+		used[t.namespace].add(t.own[:]...)
 		t.used = used[t.namespace].size
 	}
 	slices.SortStableFunc(turns, func(x, y *turn) int { return cmp.Compare(x.used, y.used) })

@@ -14,6 +14,7 @@ import (
 
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/cluster/clustertest"
+	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/plannertest"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -26,20 +27,30 @@ type tenants struct {
 	*cluster.State
 	last    netip.Addr
 	created time.Time
-	nodes   int // that have had pods
+	pairs   int // of nodes that have had pods
 }
+
+// perRack is the number of nodes in each of two racks.
+const perRack = 120
 
 func newTenants(t testing.TB, memory int64) *tenants {
 	s := cluster.New("n1")
 	s.SetConfig(plannertest.ParseConfig(t, "IPAddressPool lan {addresses: [10.0.0.0/16]}", "L2Advertisement all {distribution: AllNodes}"))
+	nodes := map[string]cluster.Node{}
+	for i := range perRack {
+		for _, name := range []string{fmt.Sprint("a", i), fmt.Sprint("b", i)} {
+			nodes[name] = cluster.Node{Name: name}
+		}
+	}
+	s.SetNodes(nodes)
 	s.Shares.Memory = memory
 	return &tenants{State: s, last: netip.MustParseAddr("10.0.255.255")}
 }
 
-// onNewNode returns pods with which no other Service shares its buckets.
-func (t *tenants) onNewNode() cluster.Backends {
-	t.nodes++
-	return cluster.Backends{Anywhere: true, Used: []string{"n1", fmt.Sprint("n", t.nodes+1)}}
+// onNewNodes returns pods with which no other Service shares its buckets.
+func (t *tenants) onNewNodes() cluster.Backends {
+	t.pairs++
+	return cluster.Backends{Anywhere: true, Used: []string{fmt.Sprint("a", t.pairs%perRack), fmt.Sprint("b", t.pairs/perRack%perRack)}}
 }
 
 // addOne adds a Service. It has 12 buckets, or 1,024 with session affinity.
@@ -53,7 +64,7 @@ func (t *tenants) addOne(namespace string, pods cluster.Backends, affinity bool)
 
 func (t *tenants) add(namespace string, services int, affinity bool) {
 	for range services {
-		t.addOne(namespace, t.onNewNode(), affinity)
+		t.addOne(namespace, t.onNewNodes(), affinity)
 	}
 	t.Update(time.Time{})
 }
@@ -130,7 +141,7 @@ func TestNewServiceTakesNoBucketsFromOlderOnesOfItsNamespace(t *testing.T) {
 
 func TestAddressesWithTheSameNodesShareTheirBuckets(t *testing.T) {
 	all := newTenants(t, defaultMemory)
-	pods := all.onNewNode()
+	pods := all.onNewNodes()
 	for i := range 1000 {
 		all.addOne(fmt.Sprint("team-", i), pods, true)
 	}
@@ -143,19 +154,28 @@ func TestAddressesWithTheSameNodesShareTheirBuckets(t *testing.T) {
 func TestSharesDoNotDependOnThePast(t *testing.T) {
 	all, random := newTenants(t, 1), rand.New(rand.NewPCG(1, 2))
 	var keys []types.NamespacedName
+	exceeded := 0
 	for step := range 500 {
 		before := all.beyond()
-		switch some := random.IntN(len(keys) + 3); {
+		switch some := random.IntN(len(keys) + 10); {
 		case some >= len(keys):
-			keys = append(keys, all.addOne(fmt.Sprint("team-", random.IntN(3)), all.onNewNode(), random.IntN(4) > 0))
+			keys = append(keys, all.addOne(fmt.Sprint("team-", random.IntN(3)), all.onNewNodes(), random.IntN(4) > 0))
 		case step%25 == 0:
 			all.SetService(keys[some], cluster.Service{})
 			keys = slices.Delete(keys, some, some+1)
 		case step%25 == 1:
-			all.Shares.Memory = random.Int64N(64 << 20)
+			all.Shares.Memory = random.Int64N(48 << 20)
+		case step%25 == 2:
+			nodes := maps.Clone(all.Nodes)
+			name := all.Services[keys[some]].IPv4.Used[0]
+			nodes[name] = cluster.Node{Name: name, Excluded: !nodes[name].Excluded}
+			all.SetNodes(nodes)
+		case step%25 == 3: // a node is seen in the addresses' subnet, or in another one
+			subnet := []string{"10.0.0.0/16", "192.0.2.0/24"}[random.IntN(2)]
+			all.SetMembers([]network.Member{plannertest.Alive(all.Services[keys[some]].IPv4.Used[1], plannertest.On("eth0", subnet))})
 		default: // its pods join those of another Service, or leave them
 			svc := all.Services[keys[some]]
-			svc.IPv4 = []cluster.Backends{all.onNewNode(), all.Services[keys[0]].IPv4}[random.IntN(2)]
+			svc.IPv4 = []cluster.Backends{all.onNewNodes(), all.Services[keys[0]].IPv4}[random.IntN(2)]
 			all.SetService(keys[some], svc)
 		}
 		changed, after := all.Update(time.Time{}).Addresses, all.beyond()
@@ -165,13 +185,49 @@ func TestSharesDoNotDependOnThePast(t *testing.T) {
 			}
 		}
 		restarted := newTenants(t, all.Shares.Memory)
-		restarted.Read(cluster.News{Services: all.Services})
-		if restarted.Update(time.Time{}); !maps.Equal(restarted.beyond(), after) {
+		restarted.Read(cluster.News{Nodes: all.Nodes, Services: all.Services})
+		restarted.SetMembers(slices.Collect(maps.Values(all.Members)))
+		if restarted.Update(time.Time{}); !maps.Equal(restarted.beyond(), after) || restarted.Shares.Load() != all.Shares.Load() {
 			t.Fatalf("step %d: these exceed a share: %v, and after a restart %v", step, after, restarted.beyond())
 		}
+		exceeded += min(len(after), 1)
 	}
-	if len(all.beyond()) == 0 {
-		t.Error("no share is exceeded in the end")
+	if exceeded < 100 {
+		t.Errorf("a share is exceeded in only %d steps", exceeded)
+	}
+}
+
+// Otherwise, clients with affinity would get another pod because of a node that has none of its Service.
+func TestSharesOutlastWhatHappensToANode(t *testing.T) {
+	all := newTenants(t, 1)
+	m := plannertest.Alive("b0", plannertest.On("eth0", "10.0.0.0/16"))
+	all.SetMembers([]network.Member{m})
+	all.add("greedy", 20, true)
+	want := all.Shares.Load()
+	for story, happen := range map[string]func(){
+		"it dies":             func() { all.SetMembers(nil) },
+		"its speaker starts":  func() { all.SetMembers([]network.Member{plannertest.Alive("b0")}) },
+		"its speaker is away": func() { all.SetMembers([]network.Member{{Node: "b0", Away: true, Health: m.Health}}) },
+		"it is being drained": func() {
+			nodes := maps.Clone(all.Nodes)
+			nodes["b0"] = cluster.Node{Name: "b0", Cordoned: true, Draining: true, NotReady: true}
+			all.SetNodes(nodes)
+		},
+	} {
+		happen()
+		if all.Update(time.Time{}); all.Shares.Load() != want {
+			t.Errorf("%s: the load is %+v, and was %+v", story, all.Shares.Load(), want)
+		}
+	}
+}
+
+func BenchmarkNodeLosesItsInterface(b *testing.B) {
+	all := newTenants(b, defaultMemory)
+	all.add("shop", 10_000, false)
+	other, subnets := plannertest.Alive("a0", plannertest.On("eth0", "10.0.0.0/16")), []string{"10.0.0.0/16", "192.0.2.0/24"}
+	for i := 0; b.Loop(); i++ {
+		all.SetMembers([]network.Member{other, plannertest.Alive("a1", plannertest.On("eth0", subnets[i%2]))})
+		all.Update(time.Time{})
 	}
 }
 
@@ -179,10 +235,12 @@ func BenchmarkPodMovesWhileAShareIsExceeded(b *testing.B) {
 	all := newTenants(b, defaultMemory)
 	all.add("greedy", 2500, true)
 	all.add("shop", 7500, false)
-	key := all.addOne("shop", all.onNewNode(), false)
-	for b.Loop() {
+	places := []cluster.Backends{all.onNewNodes(), all.onNewNodes()}
+	key := all.addOne("shop", places[1], false)
+	all.Update(time.Time{})
+	for i := 0; b.Loop(); i++ {
 		svc := all.Services[key]
-		svc.IPv4 = all.onNewNode()
+		svc.IPv4 = places[i%2]
 		all.SetService(key, svc)
 		all.Update(time.Time{})
 	}

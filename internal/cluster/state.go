@@ -212,15 +212,12 @@ func (s *State) Update(now time.Time) Changes {
 			}
 		}
 	}
-	s.Shares.update(s, c.Addresses, c.Config || rulesChanged)
-	if len(c.Nodes) == 0 {
-		return c
-	}
-	if c.Subnets = s.updateSubnets(); c.Subnets {
+	if c.Subnets = len(c.Nodes) > 0 && s.updateSubnets(); c.Subnets {
 		clear(s.electorates)
-	} else {
+	} else if len(c.Nodes) > 0 {
 		c.Eligible = s.updateElectorates(c.Nodes)
 	}
+	s.Shares.update(s, c, rulesChanged)
 	return c
 }
 

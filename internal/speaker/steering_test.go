@@ -401,14 +401,14 @@ func TestSpeakerThatLeavesReportsTheEndOfItsRules(t *testing.T) {
 }
 
 func TestSpeakerPlansForTheMemoryOfItsContainer(t *testing.T) {
-	const services = 20
+	const services = 68
 	l, container := speakingLoop(t, &fakeBGP{}, false), &fakeSteering{}
 	l.started = true
 	l.SteerBy(container)
 	l.step()
 	l.state.Config.BGPAdvertisements[0].AllNodes = true
 	for i := range services {
-		svc := clustertest.Holds(cluster.Backends{Anywhere: true, Used: []string{fmt.Sprint("n", i)}}, fmt.Sprint("192.0.2.", 150+i))
+		svc := clustertest.Holds(cluster.Backends{Nodes: map[string]int{"n1": 1 + i}}, fmt.Sprint("192.0.2.", 102+i))
 		svc.Affinity = true
 		l.state.SetService(types.NamespacedName{Namespace: "greedy", Name: fmt.Sprint(i)}, svc)
 	}

@@ -14,6 +14,7 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/service"
+	"heraldlb.io/herald/internal/steering"
 )
 
 func limitedTo(name, memory string) corev1.Container {
@@ -95,7 +96,13 @@ func TestDoctorWarnsBeforeBucketsOutgrowTheSteeringContainer(t *testing.T) {
 			t.Errorf("%s: doctor finds %+v with %+v, want %q", words, found, s.size(), want)
 		}
 	}
-	s := spread("TCP BGP")
+	s := spread("TCP affinity AllNodes")
+	s.DaemonSet.Spec.Template.Spec.Containers = []corev1.Container{limitedTo("steering", "192Mi")}
+	s.Speakers = s.Speakers[:3]
+	if buckets := s.size().Buckets; buckets == 0 || buckets > 7*steering.Buckets {
+		t.Errorf("speakers on three nodes have %d buckets", buckets)
+	}
+	s = spread("TCP BGP")
 	s.DaemonSet.Spec.Template.Spec.Containers = []corev1.Container{limitedTo("steering", "192Mi")}
 	everywhere := s.size().Searches
 	for i := range s.Services {

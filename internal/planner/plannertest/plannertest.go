@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -110,7 +111,8 @@ func ParseConfig(t testing.TB, lines ...string) *config.Config {
 	var b strings.Builder
 	for i, l := range lines {
 		f := strings.SplitN(l, " ", 3)
-		fmt.Fprintf(&b, "---\napiVersion: heraldlb.io/v1beta1\nkind: %s\nmetadata: {name: %s, creationTimestamp: \"2026-01-01T00:00:%02dZ\"}\nspec: %s\n", f[0], f[1], i, f[2])
+		created := time.Date(2026, 1, 1, 0, 0, i, 0, time.UTC).Format(time.RFC3339)
+		fmt.Fprintf(&b, "---\napiVersion: heraldlb.io/v1beta1\nkind: %s\nmetadata: {name: %s, creationTimestamp: %q}\nspec: %s\n", f[0], f[1], created, f[2])
 	}
 	r, problems := config.Parse("cm", map[string]string{"config": b.String()})
 	if len(problems) > 0 {

@@ -2,7 +2,6 @@ package serving
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"testing"
 	"time"
@@ -11,7 +10,6 @@ import (
 
 	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/cluster/clustertest"
-	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/plannertest"
 	"heraldlb.io/herald/internal/steering"
 )
@@ -36,10 +34,10 @@ func serviceWith(spec corev1.ServiceSpec, policy corev1.ServiceExternalTrafficPo
 // useUpShare gives the namespace of all Services more buckets than fit. They are older than any other.
 func useUpShare(p speaker) {
 	p.Shares.Memory = 1
-	for i := range 20 {
+	for i := range 70 {
 		addr := addressOf(1 + i)
-		svc := serviceWith(corev1.ServiceSpec{SessionAffinity: "ClientIP"}, "Cluster", addr, fmt.Sprint("a@other", i))
-		svc.CreationTimestamp = time.Time{}.Add(-time.Second)
+		svc := clustertest.Holds(cluster.Backends{Nodes: map[string]int{"n3": 1 + i}}, addr.String())
+		svc.Affinity, svc.CreationTimestamp = true, time.Time{}.Add(-time.Second)
 		p.SetService(plannertest.Key(addr.String()), svc)
 	}
 }
@@ -96,53 +94,5 @@ func TestFormerServingNodeIsAskedForFlowsUntilItHasReported(t *testing.T) {
 	}
 	if got := asked(2 * steering.Settling); got != "[]" {
 		t.Errorf("after its report, %s are asked", got)
-	}
-}
-
-// manyNodes returns a planner among some nodes. Some are cordoned, and some do not steer.
-func manyNodes(t *testing.T, random *rand.Rand, count int, rules network.Rules) speaker {
-	p := steeringNodes(t, "L2Advertisement all {distribution: AllNodes}", "")
-	var members []network.Member
-	var nodes []*corev1.Node
-	for i := range count {
-		m, n := p.Members["n1"], readyNode(fmt.Sprint("n", i+1))
-		m.Node, m.Health.Rules, m.Health.Steers, n.Spec.Unschedulable = n.Name, rules, random.IntN(8) > 0, random.IntN(8) == 0
-		members, nodes = append(members, m), append(nodes, n)
-	}
-	p.SetNodes(nodeFacts(nodes...))
-	p.SetMembers(members)
-	return p
-}
-
-// The shares rest on a count that does not look at the nodes.
-func TestTableHasNoMoreBucketsThanTheSharesCount(t *testing.T) {
-	for seed := range uint64(4 * len(traffic) * 6) {
-		random := rand.New(rand.NewPCG(seed, 3))
-		policy := []corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"}[seed%2]
-		rules := []network.Rules{network.FlowRules, network.AnsweringRules}[seed/2%2]
-		spec, nodes := traffic[int(seed/4)%len(traffic)], []int{4, 8, 30}[random.IntN(3)]
-		p := manyNodes(t, random, nodes, rules)
-		for i := range 100 {
-			var pods []string
-			for pod := range 1 + random.IntN(nodes) {
-				pods = append(pods, fmt.Sprintf("%c@n%d%s", 'A'+pod, 1+random.IntN(nodes), []string{"", "", "", "?", "!"}[random.IntN(5)]))
-			}
-			p.SetService(plannertest.Key(fmt.Sprint(i)), serviceWith(spec, policy, addressOf(i), pods...))
-		}
-		table, _ := p.Update(epoch)
-		sizes := map[string]int{}
-		for _, set := range table.Sets {
-			for _, g := range set.Groups() {
-				sizes[g.Name()] = g.Size()
-			}
-		}
-		buckets := 0
-		for _, size := range sizes {
-			buckets += size
-		}
-		const common = 2 * steering.Buckets // for all nodes, and for those without a cordon
-		if counted := p.Shares.Load().Buckets; buckets == 0 || buckets > counted+common {
-			t.Errorf("seed %d: the table has %d buckets, and the shares count %d", seed, buckets, counted)
-		}
 	}
 }
