@@ -35,8 +35,15 @@ type steeredLab struct {
 	addr    netip.Addr
 }
 
+const steeredManifest = "herald-with-return-path.yaml"
+
 func newSteeredLab(t *testing.T) steeredLab {
-	l := steeredLab{Suite: install.Own(t, root, "e2e-faults", lab.Options{Light: true, Gateway: true, Nodes: 3})}
+	return steeredLabWith(t, manifest(t, steeredManifest), nil)
+}
+
+// steeredLabWith installs a manifest, whose images can have other programs than those of this checkout.
+func steeredLabWith(t *testing.T, installed []byte, programs map[string]string) steeredLab {
+	l := steeredLab{Suite: install.Own(t, root, "e2e-faults", lab.Options{Light: true, Gateway: true, Nodes: 3, Programs: programs})}
 	l.addr = netip.MustParseAddr("192.0.2.200")
 	config, err := l.Lab.RESTConfig()
 	if err == nil {
@@ -46,7 +53,7 @@ func newSteeredLab(t *testing.T) steeredLab {
 		Annotations: map[string]string{"heraldlb.io/address-pool": "steered"}}
 	advertisement := l2Advertisement("steered", preferNode("n1")+", rebalance: OnPreference, distribution: AllNodes")
 	err = errors.Join(err,
-		install.Manifest(t.Context(), l.Lab, l.Kube, manifest(t, "herald-with-return-path.yaml")),
+		install.Manifest(t.Context(), l.Lab, l.Kube, installed),
 		l.Lab.Apply(t.Context(), append(poolManifest("steered", `addresses: [192.0.2.200/32, "2001:db8:1::200/128"]`), advertisement...)),
 		l.App(t.Context()),
 		l.Lab.Apply(t.Context(), svc.Manifest()))

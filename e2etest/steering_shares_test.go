@@ -17,10 +17,14 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// limitSteering restarts the speakers with another limit for the memory of their steering containers.
+// limitSteering replaces the speakers one by one by those of this checkout, with a limit for the memory of their steering containers.
 func (l steeredLab) limitSteering(t *testing.T, limit string) {
 	t.Helper()
-	l.kubectl(t, "-n", install.Namespace, "set", "env", "daemonset/"+install.Speaker, "-c", "steering", "GOMEMLIMIT="+limit)
+	const first = "        - name: HERALD_HEALTH_BIND\n" // the first variable of the steering container
+	limited := strings.Replace(string(manifest(t, steeredManifest)), first, "        - {name: GOMEMLIMIT, value: "+limit+"}\n"+first, 1)
+	if err := l.Lab.Apply(t.Context(), []byte(limited)); err != nil {
+		t.Fatal(err)
+	}
 	within(t, time.Minute, func(ctx context.Context) error { return install.Ready(ctx, l.Kube, len(l.Lab.Nodes())) })
 	l.waitForSteering(t)
 }
@@ -46,7 +50,7 @@ func greedyObjects(count int) (services, endpoints []byte) {
 			}
 		}
 		endpoints = fmt.Appendf(endpoints, `---
-{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: greedy-%d, labels: {kubernetes.io/service-name: greedy-%[1]d}},
+{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: greedy-%d, labels: {greedy: '', kubernetes.io/service-name: greedy-%[1]d}},
  addressType: IPv4, ports: [{port: 80, protocol: UDP}], endpoints: [%s]}
 `, i, strings.Join(pods, ", "))
 	}
@@ -56,10 +60,10 @@ func greedyObjects(count int) (services, endpoints []byte) {
 // Older Services of its namespace use up the share. The Service has policy Local, so the entry node then serves it alone.
 func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
 	belongsTo(t, longPart)
-	oldest := newSteeredLab(t)
+	previous, programs := install.PreviousRelease(t, root, steeredManifest)
+	oldest := steeredLabWith(t, previous, programs)
 	l := oldest
 	l.addr = netip.MustParseAddr("192.0.2.240")
-	l.limitSteering(t, "32MiB")
 	greedyServices, greedyEndpoints := greedyObjects(64)
 	newest := app.Service{Name: "newest", Selects: "testapp", Type: "LoadBalancer", ExternalTrafficPolicy: string(local),
 		IPFamilyPolicy: "SingleStack", Annotations: map[string]string{"heraldlb.io/addresses": l.addr.String()}}
@@ -71,7 +75,7 @@ func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
 			}
 		}
 	}
-	apply(poolManifest("many", "addresses: [192.0.2.130-192.0.2.199, 192.0.2.240/32]"), advertisement, greedyServices, newest.Manifest())
+	apply(poolManifest("many", "addresses: [192.0.2.130-192.0.2.199, 192.0.2.240/32]"), advertisement, greedyServices, greedyEndpoints, newest.Manifest())
 
 	var held []*probe.Holder
 	sessions := map[net.Conn]app.Answer{}
@@ -107,6 +111,12 @@ func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
 			t.Logf("%s: %s serves a new session of %s", when, sessions[session].Node, client)
 		}
 	}
+	goesOn("the last release has no shares", "n1", "n2", "n3")
+
+	l.limitSteering(t, "32MiB")
+	goesOn("it is upgraded", "n1")
+
+	l.kubectl(t, "delete", "endpointslices", "--selector=greedy")
 	goesOn("all buckets fit", "n1", "n2", "n3")
 
 	apply(greedyEndpoints)
@@ -121,6 +131,6 @@ func TestTrafficSurvivesThatItsServiceExceedsAShare(t *testing.T) {
 
 	l.limitSteering(t, "64MiB")
 	goesOn("the limit is raised", "n1", "n2", "n3")
-	l.limitSteering(t, "32MiB") // nodes disagree meanwhile, as in an upgrade from a build without shares
+	l.limitSteering(t, "32MiB") // nodes disagree meanwhile
 	goesOn("the limit is lowered", "n2")
 }

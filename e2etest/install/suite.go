@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -153,10 +154,12 @@ func (s *Suite) Begin(name string) (remove func(), err error) {
 }
 
 // Up starts a lab that ends with this process. Its nodes have Herald's images and those in more archives. It sets the name
-// and the images in the options. The default is SuiteNodes nodes, and progress on the standard output.
+// and the images in the options, and adds to their programs. The default is SuiteNodes nodes, and progress on the standard output.
 func Up(ctx context.Context, root, name string, o lab.Options, more ...string) (*lab.Lab, error) {
 	if o.Light {
-		o.Programs = Programs(root)
+		programs := Programs(root)
+		maps.Copy(programs, o.Programs)
+		o.Programs = programs
 	} else {
 		images, err := Images(root)
 		if err != nil {

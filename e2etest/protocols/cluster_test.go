@@ -1,7 +1,6 @@
 package protocols
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -18,7 +17,6 @@ import (
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/install"
 	"heraldlb.io/herald/e2etest/lab"
-	"heraldlb.io/herald/e2etest/parts"
 	"heraldlb.io/herald/e2etest/wait"
 )
 
@@ -73,24 +71,6 @@ func startCluster(t testing.TB, s setup, more map[string]string) *cluster {
 	check(t, l.Kill(t.Context(), newcomer))
 	c.kubectl("delete", "node", newcomer)
 	return c
-}
-
-// previous is the commit of the last release.
-var previous = parts.EarlierBuilds[len(parts.EarlierBuilds)-1]
-
-// previousRelease returns a manifest of that commit, and the programs of its images.
-func previousRelease(t testing.TB, name string) (manifest []byte, programs map[string]string) {
-	root, err := install.Root()
-	check(t, err)
-	dir, err := cache(t).EarlierPrograms(t.Context(), root, previous)
-	check(t, err)
-	manifest, err = parts.FileAt(t.Context(), root, previous, "manifests/"+name)
-	check(t, err)
-	programs = map[string]string{}
-	for _, program := range []string{"controller", "speaker"} {
-		programs["localhost/herald-"+program+":"+parts.ImageTag] = filepath.Join(dir, program)
-	}
-	return bytes.ReplaceAll(manifest, []byte(":dev\n"), []byte(":"+parts.ImageTag+"\n")), programs
 }
 
 // manifest returns a manifest of this checkout.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"heraldlb.io/herald/api/v1beta1"
+	"heraldlb.io/herald/e2etest/install"
 )
 
 // TestSessionsSurvive begins with the last release and pods on n1 and n2. By ARP, n3 has the addresses, so that all sessions pass
@@ -23,7 +24,9 @@ func TestSessionsSurvive(t *testing.T) {
 }
 
 func holdSessions(t *testing.T, s setup, results *table) {
-	manifest, programs := previousRelease(t, *manifestName)
+	root, err := install.Root()
+	check(t, err)
+	manifest, programs := install.PreviousRelease(t, root, *manifestName)
 	c := startCluster(t, s, programs)
 	c.install(manifest)
 	c.createServers()
