@@ -94,7 +94,7 @@ func lowMemoryLimit(workload object, c corev1.Container, size clusterSize, nodes
 	need, kind := memoryNeeds[c.Name], problem.MemoryLimitLow
 	message := fmt.Sprintf("with %s on %d nodes, container %s needs about %d MiB, and its limit is %d MiB",
 		services(size.services), nodes, c.Name, need.at(size)>>20, c.Resources.Limits.Memory().Value()>>20)
-	if 2*need.perBucket*int64(size.Buckets) > need.at(size) {
+	if size.Namespace != "" && 2*need.perBucket*int64(size.Buckets) > need.at(size) {
 		kind = problem.ManyBuckets
 		message += ". Most is for distribution AllNodes, above all in namespace " + size.Namespace
 	}
