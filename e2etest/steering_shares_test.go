@@ -50,7 +50,8 @@ func greedyObjects(count int) (services, endpoints []byte) {
 			}
 		}
 		endpoints = fmt.Appendf(endpoints, `---
-{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: greedy-%d, labels: {greedy: '', kubernetes.io/service-name: greedy-%[1]d}},
+{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice,
+ metadata: {name: greedy-%d, labels: {greedy: '', kubernetes.io/service-name: greedy-%[1]d}},
  addressType: IPv4, ports: [{port: 80, protocol: UDP}], endpoints: [%s]}
 `, i, strings.Join(pods, ", "))
 	}

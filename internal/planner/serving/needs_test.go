@@ -59,13 +59,18 @@ func (s site) newNode(name string, rules network.Rules) (*corev1.Node, network.M
 	return n, m
 }
 
-// addServices adds Services that spec returns, with pods in some states (see clustertest.WithPods), at a number of addresses of each pool.
+// pods returns pods on random nodes, in some states (see clustertest.WithPods).
+func (s site) pods(count int, states ...string) (pods []string) {
+	for pod := range count {
+		pods = append(pods, fmt.Sprintf("%c@%s%s", 'A'+pod, oneOf(s, s.nodes...).Name, oneOf(s, states...)))
+	}
+	return pods
+}
+
+// addServices adds Services that spec returns, with pods in some states, at a number of addresses of each pool.
 func (s site) addServices(addresses int, spec func() corev1.ServiceSpec, states ...string) {
 	for i := range 200 {
-		var pods []string
-		for pod := range 1 + s.IntN(oneOf(s, 3, 2*len(s.nodes))) {
-			pods = append(pods, fmt.Sprintf("%c@%s%s", 'A'+pod, oneOf(s, s.nodes...).Name, oneOf(s, states...)))
-		}
+		pods := s.pods(1+s.IntN(oneOf(s, 3, 2*len(s.nodes))), states...)
 		addr, spec := netip.AddrFrom4([4]byte{10, 0, byte(i % poolsOfSite), byte(1 + i/poolsOfSite%addresses)}), spec()
 		s.SetService(plannertest.Key(fmt.Sprint(i)), serviceWith(spec, spec.ExternalTrafficPolicy, addr, pods...))
 	}
@@ -133,7 +138,30 @@ func TestFaultsAddNoBucketsToThoseThatTheSharesCount(t *testing.T) {
 		}, "", "", "", "?", "!")
 		const selections = 6                                                // by the kind of advertisement, its nodes and the subnet
 		const common = selections * (steering.Buckets + steering.Buckets/2) // for all nodes, and for those without a cordon
-		if buckets, counted := s.buckets(), s.Shares.Load().Buckets; buckets > counted+common {
+		if buckets, counted := s.buckets(), s.Shares.Load().Buckets; buckets == 0 || buckets > counted+common {
+			t.Errorf("seed %d: the table has %d buckets, and the shares count %d", seed, buckets, counted)
+		}
+	}
+}
+
+// With one selection of nodes, the bound is closer.
+func TestTableHasNoMoreBucketsThanTheSharesCount(t *testing.T) {
+	for seed := range uint64(4 * len(traffic) * 6) {
+		s := site{speaker: steeringNodes(t, "L2Advertisement all {distribution: AllNodes}", ""), Rand: rand.New(rand.NewPCG(seed, 3))}
+		policy := []corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"}[seed%2]
+		rules := []network.Rules{network.FlowRules, network.AnsweringRules}[seed/2%2]
+		spec := traffic[int(seed/4)%len(traffic)]
+		for i := range oneOf(s, 4, 8, 30) {
+			m, n := s.Members["n1"], readyNode(fmt.Sprint("n", i+1))
+			m.Node, m.Health.Rules, m.Health.Steers, n.Spec.Unschedulable = n.Name, rules, s.IntN(8) > 0, s.IntN(8) == 0
+			s.nodes, s.members = append(s.nodes, n), append(s.members, m)
+		}
+		for i := range 100 {
+			pods := s.pods(1+s.IntN(len(s.nodes)), "", "", "", "?", "!")
+			s.SetService(plannertest.Key(fmt.Sprint(i)), serviceWith(spec, policy, addressOf(i), pods...))
+		}
+		const common = 2 * steering.Buckets // for all nodes, and for those without a cordon
+		if buckets, counted := s.buckets(), s.Shares.Load().Buckets; buckets == 0 || buckets > counted+common {
 			t.Errorf("seed %d: the table has %d buckets, and the shares count %d", seed, buckets, counted)
 		}
 	}
