@@ -35,7 +35,7 @@ var shown = []string{
 	"controller/write.go recordWrite: CreationTimestamp",
 	"controller/addresses_in_use.go setUses: CreationTimestamp", // which of two Services came first, by the API server's clock
 	"controller/state.go older: CreationTimestamp",
-	"cluster/needs.go needOf: CreationTimestamp",
+	"planner/serving/needs.go needOf: CreationTimestamp",
 	"planner/serving/egress_addresses.go oldestFirst: CreationTimestamp",
 	"controller/taken.go unknown: Since", // the time between two reports of one node
 	"controller/taken.go replaceTaken: Since",

@@ -52,7 +52,7 @@ func (s *State) BetterOwners(addr netip.Addr) (nodes []string) {
 			nodes = append(nodes, node)
 		}
 	}
-	if _, siblings := s.Siblings(addr); len(nodes) < siblings || !s.FollowsPods(addr) {
+	if _, siblings := s.Siblings(addr); len(nodes) < siblings || !s.Granted(addr).FollowsPods {
 		return nil
 	}
 	slices.Sort(nodes)

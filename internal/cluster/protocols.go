@@ -44,7 +44,7 @@ func (s *State) SurvivesMoves(addr netip.Addr) bool {
 		svc := s.Services[key]
 		return svc.Affinity || svc.Protocols.SCTP || svc.Protocols.UDP && !s.FindsFlows
 	}
-	return !slices.ContainsFunc(s.Holders[addr], suffers) || s.AllNodes(addr)
+	return !slices.ContainsFunc(s.Holders[addr], suffers) || s.Granted(addr).AllNodes
 }
 
 // allFindFlows returns State.FindsFlows.

@@ -13,7 +13,7 @@ import (
 // Router returns the eligibility of a node to announce an address by BGP, and as which prefixes it could, each with the indices of its
 // BGPAdvertisements.
 func (s *State) Router(addr netip.Addr, name string) (c election.Candidate, as map[netip.Prefix][]int) {
-	c = s.candidate(name, addr, s.Members[name].Health.Outdated && s.AllNodes(addr))
+	c = s.candidate(name, addr, s.Members[name].Health.Outdated && s.Asked(addr).AllNodes)
 	n, known := s.Nodes[name]
 	if len(s.Members) == 0 { // before this node joins the ring, it only knows the Nodes
 		c.Alive = !c.NotReady

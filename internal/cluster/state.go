@@ -24,7 +24,6 @@ type State struct {
 	OnNodes  byAddress // of the addresses of nodes
 
 	WithEgress EgressIndex
-	Shares     Shares
 
 	Nodes   map[string]Node
 	Members map[string]network.Member // of the gossip ring, by node
@@ -49,9 +48,10 @@ type State struct {
 	// FindsFlows means that searches find UDP flows on all nodes that steer. They do not during an upgrade from earlier rules.
 	FindsFlows bool
 
-	changes     Changes                // since the last Update
-	electorates map[string]*Electorate // cleared when the configuration or the subnets change
-	subnets     subnets                // of the members
+	changes     Changes                 // since the last Update
+	electorates map[string]*Electorate  // cleared when the configuration or the subnets change
+	subnets     subnets                 // of the members
+	beyondShare map[netip.Addr]struct{} // see SetBeyondShare
 }
 
 // New returns the State of a node that knows nothing yet.
@@ -67,7 +67,7 @@ func New(self string) *State {
 		Members:     map[string]network.Member{},
 		Gone:        map[string]*Absentee{},
 		Back:        map[string]*Absentee{},
-		Shares:      newShares(),
+		beyondShare: map[netip.Addr]struct{}{},
 		changes:     newChanges(),
 		electorates: map[string]*Electorate{},
 	}
@@ -203,8 +203,7 @@ func (s *State) Update(now time.Time) Changes {
 	c.At = now
 	s.updateView(now)
 	s.changes = newChanges()
-	rulesChanged := len(c.Nodes) > 0 && allFindFlows(s.Members) != s.FindsFlows
-	if rulesChanged {
+	if len(c.Nodes) > 0 && allFindFlows(s.Members) != s.FindsFlows {
 		s.FindsFlows = !s.FindsFlows
 		for addr := range s.Holders {
 			if s.PodsOf(addr).Protocols.UDP {
@@ -217,7 +216,6 @@ func (s *State) Update(now time.Time) Changes {
 	} else if len(c.Nodes) > 0 {
 		c.Eligible = s.updateElectorates(c.Nodes)
 	}
-	s.Shares.update(s, c, rulesChanged)
 	return c
 }
 
@@ -272,32 +270,6 @@ func (s *State) Siblings(addr netip.Addr) (name string, n int) {
 func (s *State) selects(by config.Selection, pool string, services []types.NamespacedName) bool {
 	return pool != "" && by.SelectsPool(pool) &&
 		slices.ContainsFunc(services, func(k types.NamespacedName) bool { return by.SelectsService(s.Services[k].Labels) })
-}
-
-// AllNodes reports whether an advertisement of the address has distribution AllNodes, and the shares allow that.
-func (s *State) AllNodes(addr netip.Addr) bool {
-	return s.asks(addr, forAllNodes) && s.Shares.beyond[addr] != asEntryNode
-}
-
-// FollowsPods reports whether all advertisements of the address have followPods, and the shares allow that.
-func (s *State) FollowsPods(addr netip.Addr) bool {
-	return !s.asks(addr, toIgnorePods) && s.Shares.beyond[addr] != asIgnoringPods
-}
-
-func forAllNodes(by config.Selection) bool  { return by.AllNodes }
-func toIgnorePods(by config.Selection) bool { return by.IgnoresPods }
-
-// Routed reports whether an advertisement of the address has returnPath Routed.
-func (s *State) Routed(addr netip.Addr) bool {
-	return s.asks(addr, func(by config.Selection) bool { return by.Routed })
-}
-
-// asks reports whether an advertisement of the address asks for something.
-func (s *State) asks(addr netip.Addr, does func(config.Selection) bool) bool {
-	pool := s.PoolOf(addr)
-	asks := func(by config.Selection) bool { return does(by) && s.selects(by, pool, s.Holders[addr]) }
-	return slices.ContainsFunc(s.Config.L2Advertisements, func(a config.L2Advertisement) bool { return asks(a.Selection) }) ||
-		slices.ContainsFunc(s.Config.BGPAdvertisements, func(a config.BGPAdvertisement) bool { return asks(a.Selection) })
 }
 
 // Serves reports whether a node can serve at least one of the Services that share an address. partial reports whether it would also drop the

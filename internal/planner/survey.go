@@ -24,7 +24,7 @@ type Scene struct {
 	cluster.News
 	Members []network.Member
 	Claims  map[netip.Addr]string // the node that announces an address by ARP and NDP
-	Memory  int64                 // see cluster.Shares
+	Memory  int64                 // see serving.Shares
 }
 
 // Outlook is the predicted state of one address, once all speakers have reacted to a Scene.
@@ -77,7 +77,6 @@ type speaker struct {
 func (s Scene) speaker(node string) speaker {
 	state := cluster.New(node)
 	p := speaker{state, owner.New(state), routes.New(state), serving.New(state)}
-	p.Shares.Memory = s.Memory
 	p.Read(s.News)
 	p.SetMembers(s.Members)
 	var claims []election.Claim
@@ -85,8 +84,20 @@ func (s Scene) speaker(node string) speaker {
 		claims = append(claims, election.Claim{Addr: addr, Node: node, Epoch: 1})
 	}
 	p.owner.SetClaims(claims, time.Time{})
-	p.owner.Changed(p.Update(time.Time{}))
+	changes := p.Update(time.Time{})
+	if s.Memory != steering.Unlimited {
+		s.divide(state)
+	}
+	p.owner.Changed(changes)
 	return p
+}
+
+// divide lets a state know which addresses exceed a share, and returns the Load.
+func (s Scene) divide(state *cluster.State) serving.Load {
+	p := serving.New(state)
+	p.Shares.Memory = s.Memory
+	p.Update(time.Time{}.Add(time.Hour)) // the members have steered since the zero time
+	return p.Shares.Load()
 }
 
 // Stays returns why an address would not stay at a node if a user moved it there; Fit if it would.
@@ -94,8 +105,17 @@ func (s Scene) Stays(addr netip.Addr, node string) election.Reason {
 	return s.speaker(node).owner.Stays(addr)
 }
 
-// Load predicts the size of the steering rules. Unlike Survey, it does not compare each address with each node.
-func (s Scene) Load() cluster.Load { return s.speaker("").Shares.Load() }
+// Load predicts the size of the steering rules if all members steer. One whose container lacks memory does not.
+// Unlike Survey, it does not compare each address with each node.
+func (s Scene) Load() serving.Load {
+	s.Members, s.Memory = slices.Clone(s.Members), steering.Unlimited
+	for i := range s.Members {
+		if h := &s.Members[i].Health; !h.Steers {
+			h.Steers, h.Rules = true, network.FlowRules
+		}
+	}
+	return s.divide(s.speaker("").State)
+}
 
 // Survey predicts the state of every address with the speakers' own code. The result is sorted by address.
 func Survey(s Scene) []Outlook {
@@ -131,8 +151,9 @@ func (p speaker) outlook(addr netip.Addr, steers map[string]bool, peers map[stri
 	o.Owner = p.owner.Expected(addr)
 	o.Verdicts, o.Mismatch = election.Explain(p.Candidates(addr), o.Owner), owner.Mismatch(p.State, addr)
 	set := p.serving.SetOf(addr, steers)
-	o.AllNodes, o.Serving, o.Hashed = p.AllNodes(addr), set.ForTCP(), set.Nodes
-	o.FollowsPods, o.BeyondShare, o.Routed = p.FollowsPods(addr), p.Shares.IsBeyond(addr), p.Routed(addr)
+	granted := p.Granted(addr)
+	o.AllNodes, o.Serving, o.Hashed = granted.AllNodes, set.ForTCP(), set.Nodes
+	o.FollowsPods, o.BeyondShare, o.Routed = granted.FollowsPods, granted != p.Asked(addr), granted.Routed
 	for _, node := range slices.Sorted(maps.Keys(peers)) {
 		prefixes, why, _ := p.routes.Eligible(addr, node, true)
 		if why != election.Fit {

@@ -45,8 +45,8 @@ func (s *steeringPart) features() *v1beta1.Features {
 		UDPSessions: status.Steers(),
 		Outdated:    status.Outdated,
 	}
-	if s.state.Shares.Excess().Addresses > 0 {
-		f.DividedMemory = s.state.Shares.Memory
+	if s.serving.Shares.Excess().Addresses > 0 {
+		f.DividedMemory = s.serving.Shares.Memory
 	}
 	if status.Steers() {
 		f.Steering = featureOf(true, cmp.Or(s.rewritten(), status.NotAsked))
@@ -136,7 +136,7 @@ func (s *steeringPart) notSteering() steering.Fault {
 
 // shareExceeded names the namespaces whose addresses are not all distributed as their advertisements say.
 func (s *steeringPart) shareExceeded() steering.Fault {
-	e := s.state.Shares.Excess()
+	e := s.serving.Shares.Excess()
 	if e.Addresses == 0 {
 		return steering.Fault{}
 	}

@@ -122,7 +122,7 @@ func (r *reachPart) wayToOwner(addr netip.Addr, owner string) (w way, skipped v1
 		w.Absent = owner
 	}
 	// Steering is known to work only on links on which clients' packets arrive.
-	w.Steered = r.state.AllNodes(addr) && r.state.Members[owner].Health.Steers && r.announcesOn(p.own)
+	w.Steered = r.state.Granted(addr).AllNodes && r.state.Members[owner].Health.Steers && r.announcesOn(p.own)
 	w.services, _ = r.state.Divide(owner, addr, r.state.Holders[addr])
 	return w, ""
 }

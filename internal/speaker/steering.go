@@ -63,8 +63,8 @@ func (s *steeringPart) wakeup() (<-chan struct{}, func()) {
 
 func (s *steeringPart) read(c *changes) {
 	status := s.status()
-	if status.Memory != s.state.Shares.Memory {
-		s.state.Shares.Memory, c.steering = status.Memory, true
+	if status.Memory != s.serving.Shares.Memory {
+		s.serving.Shares.Memory, c.steering = status.Memory, true
 	}
 	s.published.steering = status
 	s.owner.SetPreflight(status.Preflight)

@@ -401,7 +401,7 @@ func TestSpeakerThatLeavesReportsTheEndOfItsRules(t *testing.T) {
 }
 
 func TestSpeakerPlansForTheMemoryOfItsContainer(t *testing.T) {
-	const services = 68
+	const services = 64 // with 256 buckets each. The loop's own Service has 1,024
 	l, container := speakingLoop(t, &fakeBGP{}, false), &fakeSteering{}
 	l.started = true
 	l.SteerBy(container)
@@ -415,7 +415,7 @@ func TestSpeakerPlansForTheMemoryOfItsContainer(t *testing.T) {
 	for _, c := range []struct {
 		memory int64
 		want   string
-	}{{16 << 20, "namespace greedy exceed its share of the steering container's memory: 4 in all, such as 192.0.2.169"}, {64 << 20, ""}} {
+	}{{16 << 20, "namespace greedy exceed its share of the steering container's memory: 4 in all, such as 192.0.2.165"}, {64 << 20, ""}} {
 		container.status = with(steers, func(s *steering.Status) { s.Memory = c.memory })
 		if l.step(); container.table.Memory != c.memory {
 			t.Errorf("the container has %d bytes, and gets a table for %d", c.memory, container.table.Memory)

@@ -1,5 +1,7 @@
 package steering
 
+import "slices"
+
 // Group is the nodes of a Set that serve one kind of traffic. Addresses with the same Group share its buckets in the kernel.
 type Group struct {
 	Nodes []Node // none if another Group or the entry node serves this traffic
@@ -30,6 +32,8 @@ func (s Set) Rest() Group { return Group{Nodes: s.Nodes} }
 
 // Groups returns the Groups for all kinds of traffic.
 func (s Set) Groups() []Group { return []Group{s.ByPort(), s.WithAffinity(), s.Datagrams(), s.Rest()} }
+
+func (g Group) Equal(o Group) bool { return g.Even == o.Even && slices.Equal(g.Nodes, o.Nodes) }
 
 // Name returns a name that depends only on the content of the Group.
 func (g Group) Name() string {

@@ -7,8 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"heraldlb.io/herald/internal/cluster"
 	"heraldlb.io/herald/internal/config"
+	"heraldlb.io/herald/internal/planner/serving"
 	"heraldlb.io/herald/internal/problem"
 	"heraldlb.io/herald/internal/reports"
 	"heraldlb.io/herald/internal/steering"
@@ -20,7 +20,7 @@ import (
 type clusterSize struct {
 	services int
 	entries  int // of all AnnouncementSlices. With BGP, each node has one for each address
-	cluster.Load
+	serving.Load
 }
 
 // memoryNeed is how many bytes a container needs at its peak, and for each further thing. docs/operations.md has the measurements.

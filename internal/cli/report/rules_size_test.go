@@ -98,6 +98,13 @@ func TestDoctorWarnsBeforeBucketsOutgrowTheSteeringContainer(t *testing.T) {
 	}
 	s := spread("TCP affinity AllNodes")
 	s.DaemonSet.Spec.Template.Spec.Containers = []corev1.Container{limitedTo("steering", "192Mi")}
+	steered := s.size().Buckets
+	for i := range s.Speakers {
+		s.Speakers[i].Status.Features.Steering.State = v1beta1.FeatureOff
+	}
+	if buckets := s.size().Buckets; buckets != steered {
+		t.Errorf("containers that do not run need %d buckets, want %d", buckets, steered)
+	}
 	s.Speakers = s.Speakers[:3]
 	if buckets := s.size().Buckets; buckets == 0 || buckets > 7*steering.Buckets {
 		t.Errorf("speakers on three nodes have %d buckets", buckets)

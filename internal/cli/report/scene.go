@@ -33,10 +33,7 @@ func (s *Snapshot) scene(cfg *config.Config) planner.Scene {
 		}
 	}
 	for i := range s.Nodes {
-		n := cluster.NodeOf(&s.Nodes[i])
-		_, hasSpeaker := features[n.Name]
-		n.Speakerless = !hasSpeaker && len(s.Speakers) > 0 // not every command reads the DaemonSet
-		out.Nodes[n.Name] = n
+		out.Nodes[s.Nodes[i].Name] = cluster.NodeOf(&s.Nodes[i])
 	}
 	for _, a := range announcements(s) {
 		if a.ownsL2() {

@@ -91,7 +91,8 @@ func (pl *placement) readPods(s *cluster.State, addr netip.Addr, now time.Time) 
 		}
 	}
 	pl.known, pl.pods, pl.nodes = true, pods, s.BetterOwners(addr)
-	pl.allNodes, pl.follows, pl.survives = s.AllNodes(addr), s.FollowsPods(addr), s.SurvivesMoves(addr)
+	granted := s.Granted(addr)
+	pl.allNodes, pl.follows, pl.survives = granted.AllNodes, granted.FollowsPods, s.SurvivesMoves(addr)
 	pl.siblings, _ = s.Siblings(addr)
 }
 

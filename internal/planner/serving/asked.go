@@ -41,7 +41,7 @@ func (f search) needsCluster(node string, addr netip.Addr) bool {
 // repliesByCluster reports whether the replies of a node to routed clients leave by the cluster's network. Nodes do not report
 // their routes, so those of this one stand for them.
 func (f search) repliesByCluster(node string, addr netip.Addr) bool {
-	byRoutes := f.peers[node].NoReturnPath || f.cluster.Routed(addr)
+	byRoutes := f.peers[node].NoReturnPath || f.cluster.Asked(addr).Routed
 	return byRoutes && slices.ContainsFunc(f.cluster.Links, func(i network.Interface) bool {
 		return slices.Contains(f.exits, i.Name) && f.cluster.Members[f.cluster.Self].GossipsOn(i)
 	})

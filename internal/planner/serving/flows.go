@@ -32,8 +32,8 @@ func (s *Planner) updateFlows(h *flowHolders, receivers []string, now time.Time,
 
 // flowReceivers returns the nodes that can get new UDP flows to an address; sorted. With distribution AllNodes, entry nodes do not.
 func (f search) flowReceivers(addr netip.Addr, h *holders, set steering.Set) (out []string) {
-	switch allNodes := f.cluster.AllNodes(addr); {
-	case !allNodes && f.cluster.Shares.IsBeyond(addr): // its receivers are those for distribution AllNodes
+	switch allNodes := f.cluster.Granted(addr).AllNodes; {
+	case !allNodes && f.mayBeDistributed(addr): // its receivers are those for distribution AllNodes
 		return withOwner(f.announcers(addr), h.owner)
 	case !allNodes || len(set.Nodes) == 0:
 		return h.receivers

@@ -92,7 +92,10 @@ func TestFollowingChangesEqualsPlanningAllAgain(t *testing.T) {
 		h.members = []network.Member{h.Members["n1"], h.Members["n2"], h.Members["n3"]}
 		follower, whole := h.Planner, New(h.State)
 		follower.Owner = func(addr netip.Addr) string { return h.owners[addr] }
-		whole.Owner = follower.Owner
+		if seed%8 >= 4 {
+			useUpShare(h.speaker)
+		}
+		whole.Owner, whole.Shares.Memory = follower.Owner, follower.Shares.Memory
 		var table steering.Table
 		now, wake, followed := epoch, time.Time{}, 0
 		const steps = 200
@@ -132,7 +135,7 @@ func TestAddressesOfAClassGetWhatEachWouldGetAlone(t *testing.T) {
 			table, _ := h.Update(now)
 			for addr := range table.Addresses {
 				clear(h.search.classes)
-				if alone := h.entry(addr, now); !alone.Equal(table.Entry(addr)) {
+				if alone := h.entry(addr, h.draft(addr), now); !alone.Equal(table.Entry(addr)) {
 					t.Fatalf("seed %d, step %d: %s has %+v, and alone %+v", seed, step, addr, table.Entry(addr), alone)
 				}
 			}

@@ -4,17 +4,18 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
-	"heraldlb.io/herald/internal/cluster"
+	"heraldlb.io/herald/e2etest/long"
 	"heraldlb.io/herald/internal/network"
 	"heraldlb.io/herald/internal/planner/plannertest"
 	"heraldlb.io/herald/internal/steering"
 )
 
-// This file compares the tables with the number of buckets from which package cluster makes the shares.
+// This file compares the tables with the number of buckets from which the shares are made.
 
 // site is a random cluster with many pools, each with its own subnet and advertisement. Only some nodes can serve each of them.
 type site struct {
@@ -76,16 +77,10 @@ func (s site) addServices(addresses int, spec func() corev1.ServiceSpec, states 
 	}
 }
 
-// update lets a State read the nodes of the site.
-func (s site) update(state *cluster.State) {
-	state.SetNodes(nodeFacts(s.nodes...))
-	state.SetMembers(s.members)
-	state.Update(epoch)
-}
-
 // buckets returns the number of buckets in the table.
 func (s site) buckets() (all int) {
-	s.update(s.State)
+	s.SetNodes(nodeFacts(s.nodes...))
+	s.SetMembers(s.members)
 	table, _ := s.Update(epoch)
 	sizes := map[string]int{}
 	for _, set := range table.Sets {
@@ -102,129 +97,134 @@ func (s site) buckets() (all int) {
 // ownAddresses is enough addresses that no Services of a site share one.
 const ownAddresses = 100
 
-// Otherwise, an address would exceed a share although its buckets fit.
-func TestSharesCountTheBucketsOfAHealthyCluster(t *testing.T) {
-	for seed := range uint64(60) {
-		s := newSite(t, seed, network.FlowRules)
-		policy := oneOf[corev1.ServiceExternalTrafficPolicy](s, "Cluster", "Local")
-		kinds := oneOf(s, traffic[:6], traffic[:6], traffic[6:]) // a cordon treats PreferSameNode differently
-		s.addServices(ownAddresses, func() corev1.ServiceSpec {
-			spec := oneOf(s, kinds...)
-			spec.ExternalTrafficPolicy = policy
-			return spec
-		}, "", "", "?")
-		if buckets, counted := s.buckets(), s.Shares.Load().Buckets; buckets == 0 || buckets != counted {
-			t.Errorf("seed %d: the table has %d buckets, and the shares count %d", seed, buckets, counted)
-		}
-	}
+// faults are what can happen to a node.
+var faults = []func(*corev1.Node, *network.Member){
+	func(_ *corev1.Node, m *network.Member) { *m = network.Member{} }, // it is dead
+	func(_ *corev1.Node, m *network.Member) { m.Health = network.Health{} },
+	func(_ *corev1.Node, m *network.Member) { m.Away, m.Health.Steers = true, false },
+	func(_ *corev1.Node, m *network.Member) { m.Health.Steers = false },
+	func(_ *corev1.Node, m *network.Member) { m.Health.Draining = true },
+	func(_ *corev1.Node, m *network.Member) { m.Health.Unheard = true },
+	func(_ *corev1.Node, m *network.Member) { m.Health.Outdated = true },
+	func(_ *corev1.Node, m *network.Member) { m.Health.Impaired.IPv4 = true },
+	func(_ *corev1.Node, m *network.Member) { m.Health.ServicePathDown = true },
+	func(_ *corev1.Node, m *network.Member) { m.Health.Interfaces[1].Link = network.LinkSilent },
+	func(n *corev1.Node, _ *network.Member) { n.Spec.Unschedulable = true },
 }
 
-// Otherwise, a tenant could fill the container's memory, or a cordon could.
-func TestFaultsAddNoBucketsToThoseThatTheSharesCount(t *testing.T) {
-	for seed := range uint64(100) {
+// suffer gives faults to none, some or most of the other nodes. It may be the same one for all.
+func (s *site) suffer() {
+	eighths, kinds := oneOf(*s, 0, 1, 4, 8), faults
+	if s.IntN(2) == 0 {
+		kinds = faults[s.IntN(len(faults)):][:1]
+	}
+	for i := 1; i < len(s.nodes); i++ {
+		if s.IntN(8) < eighths {
+			oneOf(*s, kinds...)(s.nodes[i], &s.members[i])
+		}
+	}
+	s.members = slices.DeleteFunc(s.members, func(m network.Member) bool { return m.Node == "" })
+}
+
+// addAnyServices adds Services of one or all kinds of traffic and policies. Some may share their address.
+func (s site) addAnyServices() {
+	kinds := oneOf(s, traffic, []corev1.ServiceSpec{oneOf(s, traffic...)})
+	policies := oneOf(s, []corev1.ServiceExternalTrafficPolicy{"Cluster"}, []corev1.ServiceExternalTrafficPolicy{"Local"},
+		[]corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"})
+	s.addServices(oneOf(s, ownAddresses, 5), func() corev1.ServiceSpec {
+		spec := oneOf(s, kinds...)
+		spec.ExternalTrafficPolicy = oneOf(s, policies...)
+		return spec
+	}, "", "", "", "?", "!")
+}
+
+// With more, an address would exceed a share although its buckets fit. With fewer, a tenant could fill the container's memory.
+func TestSharesCountTheBucketsOfTheTable(t *testing.T) {
+	seeds, withBuckets := long.Choose(100, 2000), 0
+	for seed := range uint64(seeds) {
 		s := newSite(t, seed, []network.Rules{network.FlowRules, network.AnsweringRules}[seed%2])
-		for i := range s.nodes {
-			health := &s.members[i].Health
-			s.nodes[i].Spec.Unschedulable, health.Steers, health.Draining = s.IntN(8) == 0, s.IntN(8) > 0, s.IntN(8) == 0
-			health.Unheard = s.IntN(8) == 0
+		s.addAnyServices()
+		if seed%4 < 2 { // it knew the nodes when they were healthy
+			s.buckets()
 		}
-		kinds := oneOf(s, traffic, []corev1.ServiceSpec{oneOf(s, traffic...)})
-		policies := oneOf(s, []corev1.ServiceExternalTrafficPolicy{"Cluster"}, []corev1.ServiceExternalTrafficPolicy{"Local"},
-			[]corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"})
-		s.addServices(oneOf(s, ownAddresses, 5), func() corev1.ServiceSpec {
-			spec := oneOf(s, kinds...)
-			spec.ExternalTrafficPolicy = oneOf(s, policies...)
-			return spec
-		}, "", "", "", "?", "!")
-		const selections = 6                                                // by the kind of advertisement, its nodes and the subnet
-		const common = selections * (steering.Buckets + steering.Buckets/2) // for all nodes, and for those without a cordon
-		if buckets, counted := s.buckets(), s.Shares.Load().Buckets; buckets == 0 || buckets > counted+common {
+		s.suffer()
+		buckets := s.buckets()
+		if counted := s.Shares.Load().Buckets; buckets != counted {
 			t.Errorf("seed %d: the table has %d buckets, and the shares count %d", seed, buckets, counted)
 		}
+		withBuckets += min(buckets, 1)
+	}
+	if withBuckets < seeds*3/4 {
+		t.Errorf("only %d tables have buckets", withBuckets)
 	}
 }
 
-// With one selection of nodes, the bound is closer.
-func TestTableHasNoMoreBucketsThanTheSharesCount(t *testing.T) {
-	for seed := range uint64(4 * len(traffic) * 6) {
-		s := site{speaker: steeringNodes(t, "L2Advertisement all {distribution: AllNodes}", ""), Rand: rand.New(rand.NewPCG(seed, 3))}
-		policy := []corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"}[seed%2]
-		rules := []network.Rules{network.FlowRules, network.AnsweringRules}[seed/2%2]
-		spec := traffic[int(seed/4)%len(traffic)]
-		for i := range oneOf(s, 4, 8, 30) {
-			m, n := s.Members["n1"], readyNode(fmt.Sprint("n", i+1))
-			m.Node, m.Health.Rules, m.Health.Steers, n.Spec.Unschedulable = n.Name, rules, s.IntN(8) > 0, s.IntN(8) == 0
+func TestTableHasNoMoreBucketsThanFit(t *testing.T) {
+	seeds, exceeded := long.Choose(40, 1000), 0
+	for seed := range uint64(seeds) {
+		s := site{speaker: newSpeaker("n1"), Rand: rand.New(rand.NewPCG(seed, 3))}
+		s.SetConfig(plannertest.ParseConfig(t, "IPAddressPool p {addresses: [10.0.0.0/20]}", "L2Advertisement p {distribution: AllNodes}"))
+		for i := range 30 {
+			n, m := s.newNode(fmt.Sprint("n", i+1), network.FlowRules)
+			m.Health.Interfaces[1] = on("eth1", "10.0.0.0/20")
 			s.nodes, s.members = append(s.nodes, n), append(s.members, m)
 		}
-		for i := range 100 {
-			pods := s.pods(1+s.IntN(len(s.nodes)), "", "", "", "?", "!")
-			s.SetService(plannertest.Key(fmt.Sprint(i)), serviceWith(spec, policy, addressOf(i), pods...))
+		s.addAnyServices()
+		s.suffer()
+		s.Shares.Memory = 1
+		const fallbacks = 2 * steering.Buckets // for all nodes, and for those without a cordon
+		if buckets := s.buckets(); buckets > leastRoom+fallbacks {
+			t.Errorf("seed %d: the table has %d buckets, and %d fit", seed, buckets, leastRoom)
 		}
-		const common = 2 * steering.Buckets // for all nodes, and for those without a cordon
-		if buckets, counted := s.buckets(), s.Shares.Load().Buckets; buckets == 0 || buckets > counted+common {
-			t.Errorf("seed %d: the table has %d buckets, and the shares count %d", seed, buckets, counted)
-		}
+		exceeded += min(s.Shares.Excess().Addresses, 1)
+	}
+	if exceeded < seeds/2 {
+		t.Errorf("a share is exceeded with only %d seeds", exceeded)
 	}
 }
 
-func TestEqualSetsCountSeparatelyIfTheyCanPart(t *testing.T) {
-	v6, routed, second := netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("10.0.0.1")
-	udp, sameNode := traffic[1], traffic[1]
-	sameNode.TrafficDistribution = traffic[6].TrafficDistribution
+// The same pods are behind an IPv4 address with ARP and an IPv6 address with BGP. Healthy nodes have one set for both.
+func TestFaultsOfNodesMakeNoAddressExceedAShare(t *testing.T) {
 	for story, c := range map[string]struct {
-		other  cluster.Service // beside one with UDP and pods on n1 and n2
-		policy corev1.ServiceExternalTrafficPolicy
-		happen func(*corev1.Node, *network.Health) // to n2
+		onSubnet, services int
+		happen             func(*network.Member) // to all nodes but the first three
 	}{
-		"only one avoids a cordon": {serviceWith(sameNode, "Cluster", addressOf(1), "a@n1", "b@n2"), "Cluster",
-			func(n *corev1.Node, _ *network.Health) { n.Spec.Unschedulable = true }},
-		"one family is impaired": {serviceWith(udp, "Cluster", v6, "a@n1", "b@n2"), "Cluster",
-			func(_ *corev1.Node, h *network.Health) { h.Impaired.IPv4 = true }},
-		"routers do not hear it": {serviceWith(udp, "Local", routed, "a@n1", "b@n2"), "Local",
-			func(_ *corev1.Node, h *network.Health) { h.Unheard = true }},
-		"one link is silent": {serviceWith(udp, "Local", second, "a@n1", "b@n2"), "Local",
-			func(_ *corev1.Node, h *network.Health) { h.Interfaces[1].Link = network.LinkSilent }},
-		"one pod there terminates": {serviceWith(udp, "Local", addressOf(1), "a@n1", "b@n2!"), "Local", func(*corev1.Node, *network.Health) {}},
+		"nodes die that never had the subnet": {3, 1000, func(m *network.Member) { *m = network.Member{} }},
+		"their speakers start":                {3, 1000, func(m *network.Member) { m.Health = network.Health{} }},
+		"IPv6 is impaired":                    {100, 300, func(m *network.Member) { m.Health.Impaired.IPv6 = true }},
+		"the router is down":                  {100, 300, func(m *network.Member) { m.Health.Unheard = true }},
 	} {
-		s := site{speaker: newSpeaker("n1")}
+		s := site{speaker: newSpeaker("n1"), Rand: rand.New(rand.NewPCG(1, 3))}
+		s.Shares.Memory = defaultMemory
 		s.SetConfig(plannertest.ParseConfig(t, "BGPPeer router {peerAddress: 192.0.2.1, peerASN: 64513, myASN: 64512}",
-			"IPAddressPool lan {addresses: [192.0.2.0/24, 10.0.0.0/24, '2001:db8::/120']}", "IPAddressPool routed {addresses: [10.1.0.0/24]}",
-			"L2Advertisement lan {ipAddressPools: [lan], distribution: AllNodes}",
-			"BGPAdvertisement routed {ipAddressPools: [routed], distribution: AllNodes}"))
-		for _, name := range []string{"n1", "n2", "n3"} {
-			m := alive(name, on("eth0", "192.0.2.0/24", "2001:db8::/64"), on("eth1", "10.0.0.0/24"))
-			m.Health.Rules, m.Health.Steers = network.FlowRules, true
-			s.nodes, s.members = append(s.nodes, readyNode(name)), append(s.members, m)
-		}
-		c.happen(s.nodes[1], &s.members[1].Health)
-		c.other.IPv6 = c.other.IPv4
-		s.SetService(plannertest.Key("other"), c.other)
-		s.SetService(shop, serviceWith(udp, c.policy, vipAddr, "a@n1", "b@n2"))
-		const oneSet = 12 + 256
-		if buckets, counted := s.buckets(), s.Shares.Load().Buckets; buckets != 2*oneSet || counted != buckets {
-			t.Errorf("%s: the table has %d buckets, and the shares count %d", story, buckets, counted)
-		}
-	}
-}
-
-func TestSharesFollowTheNodesThatCanServe(t *testing.T) {
-	for seed := range uint64(20) {
-		s := newSite(t, seed, network.FlowRules)
-		s.addServices(oneOf(s, ownAddresses, 5), func() corev1.ServiceSpec {
-			spec := oneOf(s, traffic...)
-			spec.ExternalTrafficPolicy = oneOf[corev1.ServiceExternalTrafficPolicy](s, "Cluster", "Local")
-			return spec
-		}, "", "", "?", "!")
-		for step := range 10 {
-			i := s.IntN(len(s.nodes))
-			s.nodes[i], s.members[i] = s.newNode(s.nodes[i].Name, network.FlowRules)
-			s.members[i].Health.Unheard, s.members[i].Health.Impaired.IPv4 = s.IntN(4) == 0, s.IntN(4) == 0
-			s.update(s.State)
-			restarted := cluster.New("n2")
-			restarted.Read(cluster.News{Config: s.Config, Services: s.Services})
-			if s.update(restarted); restarted.Shares.Load() != s.Shares.Load() {
-				t.Fatalf("seed %d, step %d: the shares count %+v, and after a restart %+v", seed, step, s.Shares.Load(), restarted.Shares.Load())
+			"IPAddressPool four {addresses: [10.0.0.0/21]}", "L2Advertisement four {ipAddressPools: [four], distribution: AllNodes}",
+			"IPAddressPool six {addresses: ['2001:db8::/112']}",
+			"BGPAdvertisement six {ipAddressPools: [six], distribution: AllNodes, nodeSelectors: [{matchLabels: {edge: 'true'}}]}"))
+		for i := range 100 {
+			n, m := readyNode(fmt.Sprint("n", i+1)), alive(fmt.Sprint("n", i+1), on("eth0", "192.0.2.0/24"))
+			if i < c.onSubnet {
+				n.Labels["edge"], m.Health.Interfaces = "true", append(m.Health.Interfaces, on("eth1", "10.0.0.0/21"))
 			}
+			m.Health.Rules, m.Health.Steers = network.FlowRules, true
+			s.nodes, s.members = append(s.nodes, n), append(s.members, m)
+		}
+		four, six := netip.MustParseAddr("10.0.0.0"), netip.MustParseAddr("2001:db8::")
+		for range c.services {
+			pods := s.pods(3, "")
+			four, six = four.Next(), six.Next()
+			for _, addr := range []netip.Addr{four, six} {
+				svc := serviceWith(traffic[4], "Cluster", addr, pods...)
+				svc.IPv6 = svc.IPv4
+				s.SetService(plannertest.Key(addr.String()), svc)
+			}
+		}
+		s.buckets()
+		for i := 3; i < len(s.members); i++ {
+			c.happen(&s.members[i])
+		}
+		s.members = slices.DeleteFunc(s.members, func(m network.Member) bool { return m.Node == "" })
+		if buckets := s.buckets(); buckets == 0 || s.Shares.Excess().Addresses > 0 {
+			t.Errorf("%s: the table has %d buckets, and the excess is %+v", story, buckets, s.Shares.Excess())
 		}
 	}
 }
@@ -242,7 +242,7 @@ func TestServicesWithAPoolEachFitAsWithOnePool(t *testing.T) {
 	}
 	p.SetConfig(plannertest.ParseConfig(t, objects...))
 	table, _ := p.Update(epoch)
-	if got, want := p.Shares.Load(), (cluster.Load{Buckets: steering.Buckets, Namespace: "web"}); got != want || len(table.Sets) != 1 {
+	if got, want := p.Shares.Load(), (Load{Buckets: steering.Buckets, Namespace: "web"}); got != want || len(table.Sets) != 1 {
 		t.Errorf("the table has %d sets, and the shares count %+v", len(table.Sets), got)
 	}
 }

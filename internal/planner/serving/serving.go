@@ -20,6 +20,8 @@ import (
 type Planner struct {
 	// Owner returns the node that owns an address at layer 2, or "". By default, no node owns one.
 	Owner func(netip.Addr) string
+	// Shares divides the container's memory in each Update and Follow.
+	Shares Shares
 
 	cluster *cluster.State
 
@@ -44,7 +46,7 @@ type Planner struct {
 
 // New returns a Planner that reads a State.
 func New(cluster *cluster.State) *Planner {
-	return &Planner{Owner: func(netip.Addr) string { return "" }, cluster: cluster,
+	return &Planner{Owner: func(netip.Addr) string { return "" }, Shares: newShares(), cluster: cluster,
 		kernels: map[string]kernel{}, holders: map[netip.Addr]*holders{}}
 }
 
@@ -55,15 +57,12 @@ func (s *Planner) SetExits(names []string) { s.exits = names }
 const resetTime = 10 * time.Second
 
 // Update returns what this node has to know to steer connections, and when to call Update or Follow although nothing happens; zero for
-// never. A second call at the same time returns the same.
+// never. A second call at the same time returns the same table.
 func (s *Planner) Update(now time.Time) (t steering.Table, wake time.Time) {
 	s.readNodes(now)
-	maps.DeleteFunc(s.holders, func(addr netip.Addr, _ *holders) bool { return len(s.cluster.Holders[addr]) == 0 })
 	s.timers = timers{}
-	entries := make(steering.Entries, len(s.cluster.Holders))
-	for addr := range s.cluster.Holders {
-		entries[addr] = s.entry(addr, now)
-	}
+	planned := slices.Collect(maps.Keys(s.holders)) // their Services may be gone
+	entries := s.plan(slices.AppendSeq(planned, maps.Keys(s.cluster.Holders)), now)
 	t = s.basis.frame
 	t.Put(entries)
 	return t, s.wake()
@@ -91,7 +90,7 @@ func (s *Planner) readNodes(now time.Time) {
 // frame returns a Table without addresses.
 func (s *Planner) frame(now time.Time) steering.Table {
 	t := steering.Table{
-		Self: s.cluster.Self, Memory: s.cluster.Shares.Memory, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)),
+		Self: s.cluster.Self, Memory: s.Shares.Memory, Nodes: slices.Sorted(maps.Keys(s.cluster.Nodes)),
 		Links: s.lastLinks, NodeLost: now.Before(s.cluster.Lost.At.Add(resetTime)), FindsFlows: s.cluster.FindsFlows,
 		Away: s.away(), RewrittenAt: s.cluster.RewrittenAt, NodeAddresses: s.nodeAddresses(),
 	}
@@ -99,30 +98,6 @@ func (s *Planner) frame(now time.Time) steering.Table {
 		t.Unattended = append(t.Unattended, m.Node)
 	}
 	return t
-}
-
-// entry plans an address. It returns nil if no Service has it.
-func (s *Planner) entry(addr netip.Addr, now time.Time) *steering.Entry {
-	own := alarm{now: now}
-	defer func() { s.timers.set(addr, own.at) }()
-	if len(s.cluster.Holders[addr]) == 0 {
-		delete(s.holders, addr)
-		return nil
-	}
-	if s.holders[addr] == nil {
-		s.holders[addr] = &holders{cached: map[string]time.Time{}}
-	}
-	h, pods, class := s.holders[addr], s.cluster.PodsOf(addr), s.search.classOf(addr)
-	set := s.setOf(addr, pods, class.servers)
-	h.setOwner(s.Owner(addr), s.peers, now, own.soon)
-	h.update(withOwner(class.receivers, h.owner), s.peers, now, own.soon)
-	e := &steering.Entry{Set: s.forRules(set, pods), Search: s.search.among(addr, h, class), Routed: s.cluster.Routed(addr)}
-	_, e.Served = slices.BinarySearch(h.receivers, s.cluster.Self)
-	if e.UDP = pods.Protocols.UDP; e.UDP {
-		s.updateFlows(&h.flows, s.search.flowReceivers(addr, h, set), now, own.soon)
-		e.FlowSearch = s.search.flowsAmong(addr, h.flows, e.Search, own.soon)
-	}
-	return e
 }
 
 // away returns the other nodes whose speaker is away, sorted.

@@ -14,20 +14,19 @@ import (
 // SetOf returns the nodes that serve an address together: of those that could own it or announce it by BGP, the ones that serve it best.
 // The set is empty if this node serves the connections that reach it.
 func (s *Planner) SetOf(addr netip.Addr, settled map[string]bool) steering.Set {
-	return s.setOf(addr, s.cluster.PodsOf(addr), s.servers(addr, settled))
+	return s.setOf(addr, s.cluster.PodsOf(addr), s.servers(addr, settled), s.cluster.Granted(addr))
 }
 
 // servers are the nodes that may be in the set of an address, sorted.
 type servers struct {
-	all     []steering.Node
-	instead []steering.Node // those that serve while this node is cordoned, if only routers distribute the connections
+	all        []steering.Node
+	uncordoned []steering.Node // see withoutCordon
+	instead    []steering.Node // those that serve while this node is cordoned, if only routers distribute the connections
 }
 
 // mayBeDistributed reports whether any node may use distribution AllNodes for an address. One with another limit of memory, or with an
 // earlier version, can do so although the address exceeds a share here.
-func (s *Planner) mayBeDistributed(addr netip.Addr) bool {
-	return s.cluster.AllNodes(addr) || s.cluster.Shares.IsBeyond(addr)
-}
+func (s *Planner) mayBeDistributed(addr netip.Addr) bool { return s.cluster.Asked(addr).AllNodes }
 
 func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out servers) {
 	may := func(node string) bool { return settled[node] }
@@ -47,18 +46,19 @@ func (s *Planner) servers(addr netip.Addr, settled map[string]bool) (out servers
 		}
 		out.all = append(out.all, node)
 	}
+	out.uncordoned = s.withoutCordon(out.all, out.all)
 	others, _ := prefer(out.all, func(node string) bool { return node != s.cluster.Self })
 	others, _ = prefer(others, func(node string) bool { return !s.isAvoided(node) })
 	out.instead = weighted(others, func(string) int { return 1 })
 	return out
 }
 
-func (s *Planner) setOf(addr netip.Addr, pods cluster.Pods, servers servers) steering.Set {
-	if !s.cluster.AllNodes(addr) {
-		return s.awayFromCordon(addr, pods, servers)
+func (s *Planner) setOf(addr netip.Addr, pods cluster.Pods, servers servers, with cluster.Settings) steering.Set {
+	if !with.AllNodes {
+		return s.awayFromCordon(addr, pods, servers, with)
 	}
 	set := steering.Set{Nodes: servers.all, ByClient: pods.Affinity}
-	if safest := s.safest(addr, pods, servers.all); !slices.Equal(safest, servers.all) {
+	if safest := s.safest(addr, pods, servers, with); !slices.Equal(safest, servers.all) {
 		set.TCP = safest
 	}
 	return s.alsoForUDP(set, pods.Protocols)
@@ -89,36 +89,41 @@ func (s *Planner) alsoForUDP(set steering.Set, has cluster.Protocols) steering.S
 // awayFromCordon returns the set with which this node passes on new connections and flows from routers while it is cordoned. Routers
 // still use it for addresses with other traffic, and if they have no other route. Like routers, it ignores where the pods are, so
 // that all addresses have the same set.
-func (s *Planner) awayFromCordon(addr netip.Addr, pods cluster.Pods, servers servers) steering.Set {
+func (s *Planner) awayFromCordon(addr netip.Addr, pods cluster.Pods, servers servers, with cluster.Settings) steering.Set {
 	self := s.cluster.Self
 	isSelf := func(n steering.Node) bool { return n.Name == self }
-	if pods.Affinity || !slices.ContainsFunc(servers.all, isSelf) || slices.ContainsFunc(s.safest(addr, pods, servers.all), isSelf) {
+	if pods.Affinity || !slices.ContainsFunc(servers.all, isSelf) || slices.ContainsFunc(s.safest(addr, pods, servers, with), isSelf) {
 		return steering.Set{}
 	}
 	set := steering.Set{Nodes: []steering.Node{{Name: self, Weight: 1}}, TCP: servers.instead}
 	return s.alsoForUDP(set, pods.Protocols)
 }
 
-// safest returns those of some nodes whose connections are least likely to end before their pod: the nodes with pods, and of
+// safest returns the servers whose connections are least likely to end before their pod: the nodes with pods, and of
 // these the ones without a cordon.
-func (s *Planner) safest(addr netip.Addr, pods cluster.Pods, all []steering.Node) []steering.Node {
-	if s.cluster.ReachOf(addr) != cluster.ReachAll {
-		return all
-	}
-	if pods.Affinity {
-		return s.forAffinity(addr, pods, all)
+func (s *Planner) safest(addr netip.Addr, pods cluster.Pods, servers servers, with cluster.Settings) []steering.Node {
+	switch {
+	case s.cluster.ReachOf(addr) != cluster.ReachAll:
+		return servers.all
+	case pods.Affinity:
+		return s.forAffinity(pods, servers.all, with)
+	case !with.FollowsPods:
+		return servers.uncordoned
 	}
 	endpoints := map[string]int{}
-	if s.cluster.FollowsPods(addr) {
-		for _, node := range pods.Used {
-			endpoints[node]++
-		}
+	for _, node := range pods.Used {
+		endpoints[node]++
 	}
-	nodes, havePods := prefer(all, func(node string) bool { return endpoints[node] > 0 })
+	nodes, havePods := prefer(servers.all, func(node string) bool { return endpoints[node] > 0 })
 	if havePods && pods.SameNode { // each node serves only its own pods, so a cordon adds no risk
 		return weighted(nodes, func(node string) int { return endpoints[node] })
 	}
-	nodes, _ = prefer(nodes, func(node string) bool { return !s.isAvoided(node) })
+	return s.withoutCordon(nodes, servers.all)
+}
+
+// withoutCordon returns those of some servers that are not cordoned, or all of them if each one is.
+func (s *Planner) withoutCordon(some, all []steering.Node) []steering.Node {
+	nodes, _ := prefer(some, func(node string) bool { return !s.isAvoided(node) })
 	if len(nodes) == len(all) {
 		return all
 	}
@@ -127,8 +132,8 @@ func (s *Planner) safest(addr netip.Addr, pods cluster.Pods, all []steering.Node
 
 // forAffinity is safest for clients with session affinity. Each change of the result gives some of them another pod, so neither
 // cordons nor the readiness or number of a node's pods count. Earlier rules use all nodes, and all entry nodes must agree.
-func (s *Planner) forAffinity(addr netip.Addr, pods cluster.Pods, all []steering.Node) []steering.Node {
-	if !s.cluster.FollowsPods(addr) || !s.cluster.FindsFlows {
+func (s *Planner) forAffinity(pods cluster.Pods, all []steering.Node, with cluster.Settings) []steering.Node {
+	if !with.FollowsPods || !s.cluster.FindsFlows {
 		return all
 	}
 	nodes, _ := prefer(all, func(node string) bool { return slices.Contains(pods.Used, node) || slices.Contains(pods.Unready, node) })

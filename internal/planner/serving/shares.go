@@ -1,4 +1,4 @@
-package cluster
+package serving
 
 import (
 	"cmp"
@@ -16,17 +16,16 @@ const leastRoom = 16 * steering.Buckets
 // Shares divides the memory of the steering container among the namespaces. Any tenant can add buckets, and a container that runs out
 // of memory would end steering and egress for all.
 //
-// While all buckets fit, each address gets its own. Otherwise each namespace gets the same share, and what one does not need goes to the
-// others. Its newest addresses beyond that get their fallback. The result does not depend on the past, so all nodes with the same
-// Memory agree on it.
+// It counts the buckets that the addresses ask for with the nodes that serve now. While all fit, each address gets its own. Otherwise
+// each namespace gets the same share, and what one does not need goes to the others. Its newest addresses beyond that get their
+// fallback (see cluster.Settings). The result does not depend on the past, so all nodes with the same sets and Memory agree on it.
 type Shares struct {
-	// Memory is how many bytes the container may use, or steering.Unlimited. It may be set, and counts from the next State.Update.
+	// Memory is how many bytes the container may use, or steering.Unlimited. It may be set, and counts from the next Planner.Update.
 	Memory int64
 
 	needs             map[netip.Addr]need // except for those that are zero
-	usable            usableCache
 	buckets, searches total
-	beyond            map[netip.Addr]fallback
+	beyond            map[netip.Addr]bool
 	excess            Excess
 	stale             bool // beyond may no longer follow from needs
 	room              int  // for which it was computed
@@ -41,7 +40,7 @@ type Excess struct {
 
 // Load is the size of the steering rules on each node, as far as it depends on which nodes serve.
 type Load struct {
-	Buckets  int // if they all fit
+	Buckets  int
 	Searches int
 	// Namespace is the one whose Services have the most buckets; empty if there are none.
 	Namespace string
@@ -57,6 +56,9 @@ func newTotal() total { return total{users: map[part]int{}} }
 
 func (t *total) add(parts ...part) {
 	for _, p := range parts {
+		if p.size == 0 {
+			continue
+		}
 		if t.users[p]++; t.users[p] == 1 {
 			t.size += p.size
 		}
@@ -65,6 +67,9 @@ func (t *total) add(parts ...part) {
 
 func (t *total) remove(parts ...part) {
 	for _, p := range parts {
+		if p.size == 0 {
+			continue
+		}
 		if t.users[p]--; t.users[p] == 0 {
 			t.size -= p.size
 			delete(t.users, p)
@@ -73,16 +78,13 @@ func (t *total) remove(parts ...part) {
 }
 
 func newShares() Shares {
-	return Shares{needs: map[netip.Addr]need{}, usable: usableCache{}, buckets: newTotal(), searches: newTotal()}
+	return Shares{needs: map[netip.Addr]need{}, buckets: newTotal(), searches: newTotal()}
 }
 
-// Excess returns what exceeds the shares, as of the last State.Update.
+// Excess returns what exceeds the shares.
 func (s *Shares) Excess() Excess { return s.excess }
 
-// IsBeyond reports whether an address exceeds the share of its namespace, as of the last State.Update.
-func (s *Shares) IsBeyond(addr netip.Addr) bool { return s.beyond[addr] != 0 }
-
-// Load returns the Load as of the last State.Update.
+// Load returns the size of the rules if no address had its fallback.
 func (s *Shares) Load() Load {
 	load := Load{Buckets: s.buckets.size, Searches: s.searches.size}
 	if turns := s.inTurns(); len(turns) > 0 {
@@ -91,43 +93,24 @@ func (s *Shares) Load() Load {
 	return load
 }
 
-// update reads the needs that some changes can affect. It adds the addresses that are distributed in another way now to the changes.
-func (s *Shares) update(state *State, c Changes, rulesChanged bool) {
-	s.readNeeds(state, c, rulesChanged)
-	room, before := s.roomBeside(len(state.Holders)), s.beyond
+// update divides the memory again if that is necessary. It returns the addresses that have begun or ceased to exceed a share.
+func (s *Shares) update(addresses int) (changed []netip.Addr) {
+	room, before := s.roomBeside(addresses), s.beyond
 	if !s.stale && room == s.room {
-		return
+		return nil
 	}
 	s.divide(room)
-	for _, some := range []map[netip.Addr]fallback{before, s.beyond} {
+	for _, some := range []map[netip.Addr]bool{before, s.beyond} {
 		for addr := range some {
 			if before[addr] != s.beyond[addr] {
-				c.Addresses[addr] = struct{}{}
+				changed = append(changed, addr)
 			}
 		}
 	}
+	return changed
 }
 
-func (s *Shares) readNeeds(state *State, c Changes, rulesChanged bool) {
-	changed := c.Addresses
-	if rulesChanged || c.Config || c.Subnets {
-		clear(s.usable)
-		changed = maps.Clone(changed)
-		for addr := range state.Holders {
-			changed[addr] = struct{}{}
-		}
-	}
-	nodes := s.usable.update(state, c.Nodes)
-	for addr := range changed {
-		s.set(addr, needOf(state, addr, s.usable))
-	}
-	if len(nodes) > 0 {
-		for addr, n := range s.needs {
-			s.set(addr, needAfter(state, addr, n, nodes, s.usable))
-		}
-	}
-}
-
+// set sets the need of an address, which counts from the next update.
 func (s *Shares) set(addr netip.Addr, n need) {
 	old, known := s.needs[addr]
 	if n == old {
@@ -136,7 +119,7 @@ func (s *Shares) set(addr netip.Addr, n need) {
 	s.stale = s.stale || !s.takesSameTurn(old, n)
 	if known {
 		s.buckets.remove(old.own[:]...)
-		s.buckets.remove(old.common)
+		s.buckets.remove(old.common[:]...)
 		s.searches.remove(old.searches)
 	}
 	if n == (need{}) {
@@ -144,7 +127,7 @@ func (s *Shares) set(addr netip.Addr, n need) {
 		return
 	}
 	s.buckets.add(n.own[:]...)
-	s.buckets.add(n.common)
+	s.buckets.add(n.common[:]...)
 	s.searches.add(n.searches)
 	s.needs[addr] = n
 }
@@ -166,14 +149,14 @@ func (s *Shares) divide(room int) {
 	if s.buckets.size <= room {
 		return
 	}
-	s.beyond = map[netip.Addr]fallback{}
+	s.beyond = map[netip.Addr]bool{}
 	used, namespaces := newTotal(), map[string]bool{}
 	for _, n := range s.needs {
-		used.add(n.common) // no fallback saves these
+		used.add(n.common[:]...) // no fallback saves these
 	}
 	for _, t := range s.inTurns() {
 		if used.add(t.own[:]...); used.size > room {
-			s.beyond[t.addr], namespaces[t.namespace], s.excess.Example = t.fallback, true, t.addr
+			s.beyond[t.addr], namespaces[t.namespace], s.excess.Example = true, true, t.addr
 		}
 	}
 	s.excess.Addresses, s.excess.Namespaces = len(s.beyond), slices.Sorted(maps.Keys(namespaces))
