@@ -32,6 +32,7 @@ func (s *Planner) Follow(addrs []netip.Addr, nodesChanged bool, now time.Time) (
 	if steering.AreMany(len(addrs)+len(due), len(s.holders)) {
 		return nil, wake, false
 	}
+	s.renewReports(now)
 	entries = s.plan(slices.Concat(addrs, due), now)
 	return entries, s.wake(), true
 }

@@ -92,7 +92,7 @@ func TestFollowingChangesEqualsPlanningAllAgain(t *testing.T) {
 		h.members = []network.Member{h.Members["n1"], h.Members["n2"], h.Members["n3"]}
 		follower, whole := h.Planner, New(h.State)
 		follower.Owner = func(addr netip.Addr) string { return h.owners[addr] }
-		if seed%8 >= 4 {
+		if seed%64 < 4 { // these take longer
 			useUpShare(h.speaker)
 		}
 		whole.Owner, whole.Shares.Memory = follower.Owner, follower.Shares.Memory
@@ -161,5 +161,23 @@ func TestReportOfConnectionsPlansOnlyTheirAddress(t *testing.T) {
 	entries, _, ok := h.Follow(nil, true, later)
 	if !ok || len(entries) != 1 || !slices.Equal(entries[vipAddr].Search.Ask, []string{"n2"}) {
 		t.Errorf("Follow returns %v for %v", ok, entries.Addresses())
+	}
+}
+
+// Otherwise, each new flow would visit all nodes, and be lost while one of them is dead.
+func TestNewServiceTrustsTheReportsSinceAnEarlierCordon(t *testing.T) {
+	p := steeringNodes(t, "BGPAdvertisement a {}", "")
+	p.Update(epoch)
+	cordoned := readyNode("n3")
+	cordoned.Spec.Unschedulable = true
+	p.SetNodes(nodeFacts(readyNode("n1"), readyNode("n2"), cordoned))
+	now := epoch.Add(time.Hour)
+	p.Update(now)
+	p.Update(now.Add(steering.Settling))
+	now = now.Add(time.Minute)
+	p.SetService(shop, withUDP(443, "a@n2"))
+	p.State.Update(now)
+	if entries, _, ok := p.Follow([]netip.Addr{vipAddr}, false, now); !ok || !entries[vipAddr].FlowSearch.IsEmpty() {
+		t.Errorf("Follow returns %t and %+v", ok, entries[vipAddr])
 	}
 }

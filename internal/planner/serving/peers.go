@@ -126,6 +126,16 @@ func (s *Planner) updatePeers(now time.Time, soon func(time.Time)) {
 	}
 }
 
+// renewReports is updatePeers if only time has passed.
+func (s *Planner) renewReports(now time.Time) {
+	for name, p := range s.peers {
+		if p.reports {
+			p.reported = now
+			s.peers[name] = p
+		}
+	}
+}
+
 // links returns the interfaces of this node on which it reaches other nodes, or did so. A node that returns there asks this
 // one for connections, also while its rules cannot be changed.
 func (s *Planner) links() (out []steering.Link) {
