@@ -3,6 +3,7 @@ package protocols
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"net/netip"
 	"os"
@@ -11,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"k8s.io/client-go/kubernetes"
 
 	"heraldlb.io/herald/api/v1beta1"
 	"heraldlb.io/herald/e2etest/install"
@@ -57,18 +56,12 @@ const newcomer = "n4"
 // startCluster starts a lab without Herald. It can run the images of this checkout, and more.
 func startCluster(t testing.TB, s setup, more map[string]string) *cluster {
 	c := &cluster{TB: t, setup: s, scripts: prepareScripts(t, s.workDir, s.network), nodes: []string{"n1", "n2", "n3"}}
-	programs := install.Programs(c.scripts.root)
-	programs[shellImage] = "/bin/sh"
+	programs := map[string]string{shellImage: "/bin/sh"}
 	maps.Copy(programs, more)
-	l, err := lab.Up(t.Context(), lab.Options{Name: install.LabName("protocols"), Nodes: 4, Light: true, Owned: true, Programs: programs})
-	check(t, err)
-	t.Cleanup(func() { check(t, l.Down(context.Background())) })
-	config, err := l.RESTConfig()
-	check(t, err)
-	c.Suite = &install.Suite{Root: c.scripts.root, Lab: l, Kube: kubernetes.NewForConfigOrDie(config)}
+	c.Suite = install.Own(t, c.scripts.root, "protocols", lab.Options{Nodes: 4, Light: true, Programs: programs, Out: io.Discard})
 	c.LogIfFailed(t)
 
-	check(t, l.Kill(t.Context(), newcomer))
+	check(t, c.Lab.Kill(t.Context(), newcomer))
 	c.kubectl("delete", "node", newcomer)
 	return c
 }
