@@ -54,14 +54,22 @@ func kernelAnswers(_ time.Duration, ports ...netip.AddrPort) bool {
 // poweredOff has the nodes that are dead.
 var poweredOff sync.Map
 
+// testedOnDemand is how many nodes report a test only while the real node asks for one. The others have always passed. If 100 members
+// of one process changed their health at once, they and their kernels would be silent for seconds.
+const testedOnDemand = 10
+
 // health is that of a node that steers.
 func (n node) health() network.Health {
-	return network.Health{
+	h := network.Health{
 		Steers: true, Echoes: true, Rules: network.FlowRules, NoReturnPath: true, Ports: network.SourcePorts{ByAddress: true},
 		Interfaces: []network.Interface{{
 			Name: link, MAC: n.mac(), ARP: true, Subnets: []netip.Prefix{lan}, IPv4: n.addr(), Link: network.LinkRouted,
 		}},
 	}
+	if n > testedOnDemand {
+		h.Test = network.Passed
+	}
+	return h
 }
 
 // stop ends the member without a word to the others. It does not wait for that.
