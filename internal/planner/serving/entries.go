@@ -62,7 +62,7 @@ func (s *Planner) fallbackSet(addr netip.Addr, d *draft) steering.Set {
 	return s.setOf(addr, d.pods, d.class.servers, d.asked.Fallback(d.reach))
 }
 
-// entry completes a draft. It returns nil if there is none.
+// entry returns what the steering table has for an address, or nil if no Service has the address.
 func (s *Planner) entry(addr netip.Addr, d *draft, now time.Time) *steering.Entry {
 	own := alarm{now: now}
 	defer func() { s.timers.set(addr, own.at) }()

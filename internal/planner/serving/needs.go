@@ -11,7 +11,7 @@ import (
 	"heraldlb.io/herald/internal/steering"
 )
 
-// need is the room that an address takes in the steering rules, with the settings that it asks for.
+// need counts the buckets and searches that an address requires with the settings of its advertisements.
 type need struct {
 	namespace string
 	created   time.Time // of its first Service
